@@ -3,23 +3,27 @@
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 
 from configdb_sync.api.arguments import Key, Level, parse_level
+from configdb_sync.api.wiring.option_inspection import change_overrides
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, CONFIGURATION_KEY, LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import changes, edits
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.inventory.selection import Names, parse_names
+from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError
 from configdb_sync.core.overrides.model.secrets import mask_bookkeeping
 from configdb_sync.core.overrides.parse import raw_edits
-from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEditor, RawResult
-from configdb_sync.core.overrides.validate.validation import Secret, check_value, unwrap_value
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEditor
+from configdb_sync.core.overrides.report.results import RawResult
+from configdb_sync.core.overrides.validate.values import Secret, check_value, unwrap_value
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
 
@@ -30,8 +34,8 @@ _DOCUMENT_KINDS = (VALUES, OVERRIDES)
 class Config:
     """Read and write the raw ConfigDB documents of one environment.
 
-    ConfigDB's merge behavior applies: an override replaces a whole top-level key. In every method, ``level`` defaults
-    to the environment level.
+    In an environment that has been synced, a raw override changes only the keys that it names. In every method,
+    ``level`` defaults to the environment level.
 
     Each method that writes adds one history entry, which records ``reason``, and then reapplies the override rules to
     the changed data. These methods can raise the following errors:
@@ -43,6 +47,7 @@ class Config:
 
     environment_id: int
     session: Session = field(repr=False)
+    source: str | Path | None = None
 
     def get(
         self,
@@ -73,7 +78,7 @@ class Config:
             client = documents.view.storage.client
             address = documents.locate(documents.resolve_levels(parse_level(level), allow_new=True), data_source)
             document = (
-                changes.read_document(client, address, kind)
+                documents.read(address, kind)
                 if kind
                 else client.get_effective(address.env, address.levels, address.definition)
             )
@@ -173,7 +178,7 @@ class Config:
     ) -> RawResult:
         """Write raw overrides.
 
-        While a top-level key has a raw override, rules cannot change that key or the keys nested in it.
+        At a node's level, they take precedence over rules. At a higher level, rules take precedence.
 
         Args:
             values: A mapping of keys to JSON values, or a sequence of ``(key, value)`` pairs. If the key is None, the
@@ -191,7 +196,9 @@ class Config:
             dry_run: Validate the change and return the result without changing anything.
         """
         pairs = list(values.items()) if isinstance(values, Mapping) else values
-        with self._edit_documents(dry_run=dry_run) as documents, _add_new_node_hint():
+
+        def change(editor: OverrideEditor) -> RawResult:
+            documents = RawEditor(editor)
             level_paths = _resolve_target_levels(documents, level, node, role, new_node=new_node)
             return _write_assignments(
                 documents,
@@ -202,6 +209,12 @@ class Config:
                 reason=reason,
                 new_key=new_key,
                 change_type=change_type,
+            )
+
+        has_options = any(key is None or parse_key(key)[0] == CONFIGURATION_KEY for key, _ in pairs)
+        with _add_new_node_hint():
+            return change_overrides(
+                self.session, self.environment_id, self.source, change, dry_run=dry_run, check_options=has_options
             )
 
     def remove_override(
@@ -323,7 +336,9 @@ def _write_assignments(
                 )
             source = _require_data_source(data_source)
             check_value((source,), value)
-            return raw_edits.replace_documents(documents, level_paths, source, kind, value, reason=reason)
+            return raw_edits.replace_documents(
+                documents, level_paths, source, kind, value, change_type=change_type, reason=reason
+            )
         path = parse_key(key)
         assignments.append(raw_edits.Assignment(path, *unwrap_value(path, value)))
     return raw_edits.set_keys(

@@ -103,7 +103,7 @@ class Environment:
     @property
     def config(self) -> Config:
         """The environment's raw ConfigDB documents."""
-        return Config(self.id, self.session)
+        return Config(self.id, self.session, self.source)
 
     @property
     def history(self) -> History:

@@ -25,7 +25,8 @@ from configdb_sync.core.history.entries import (
 from configdb_sync.core.history.undo import NoSuchEntryError, find_change, undo_change
 from configdb_sync.core.history.versions import DocumentVersions, VersionDiff
 from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEditor, RawResult, check_not_bookkeeping
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEditor, check_not_bookkeeping
+from configdb_sync.core.overrides.report.results import RawResult
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.store.runs import RunNode, RunStore, StoredRun

@@ -1,39 +1,42 @@
 """``Environment.overrides``: list and change override rules."""
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime, timedelta
-from functools import cache
+from functools import partial
 from pathlib import Path
 from typing import TypedDict, Unpack
 
 from configdb_sync.api.arguments import Key
-from configdb_sync.api.wiring.option_inspection import OptionChecker
+from configdb_sync.api.wiring.option_inspection import change_overrides
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.times import parse_future_time
-from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.configdb.client.changes import list_versions
-from configdb_sync.configdb.client.model import OVERRIDES, DocumentVersion
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.selection import Names, parse_names
-from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.rules import Rule
-from configdb_sync.core.overrides.parse import edits
-from configdb_sync.core.overrides.parse.clearing import clear_overrides
-from configdb_sync.core.overrides.parse.edits import resolve_scopes
+from configdb_sync.core.overrides.parse import commands
+from configdb_sync.core.overrides.parse.commands import clear_overrides, resolve_scopes
 from configdb_sync.core.overrides.parse.export import export_overrides_file
 from configdb_sync.core.overrides.parse.file import OverridesFile
 from configdb_sync.core.overrides.parse.file_apply import ApplyOptions, apply_overrides_file, read_overrides_file
-from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawResult
-from configdb_sync.core.overrides.render.node_data import RawOverride
-from configdb_sync.core.overrides.report.results import ApplyResult, ChangeResult, ExportResult, OverrideStatus
+from configdb_sync.core.overrides.plan.request import ChangeRequest
+from configdb_sync.core.overrides.report.results import (
+    ApplyResult,
+    ChangeResult,
+    ExportResult,
+    OverrideStatus,
+    RawResult,
+)
+from configdb_sync.core.overrides.validate.ownership import Ownership
+from configdb_sync.core.overrides.validate.rules import Proposal
 from configdb_sync.core.overrides.validate.validated_changes import add_last_warnings
-from configdb_sync.core.overrides.validate.validation import Proposal, Secret, unwrap_value
+from configdb_sync.core.overrides.validate.values import Secret, unwrap_value
 from configdb_sync.errors import SettingsError
 
 REMOVE = ABSENT
@@ -53,6 +56,8 @@ class SetOptions(TypedDict, total=False):
     new_key: bool
     new_node: bool
     change_type: bool
+    replace: bool
+    force: bool
     dry_run: bool
 
 
@@ -90,6 +95,8 @@ class Overrides:
         new_key: bool = False,
         new_node: bool = False,
         change_type: bool = False,
+        replace: bool = False,
+        force: bool = False,
         dry_run: bool = False,
     ) -> ChangeResult:
         """Override several keys in one change.
@@ -112,6 +119,8 @@ class Overrides:
                 that do not have the service.
             change_type: Allow a new value to have a different type than the current value. By default, the new value is
                 converted to the current value's type.
+            replace: Make a mapping drop the keys that it does not name. By default, it is merged.
+            force: Take over the keys that an overrides file or rule set has in the same scope.
             dry_run: Validate the change and return the result without changing anything.
         """
         assignments = values.items() if isinstance(values, Mapping) else values
@@ -137,32 +146,19 @@ class Overrides:
                         created_at=editor.now,
                         expires_at=expires_at,
                         sensitive=isinstance(wrapped_value, Secret),
+                        replace=replace,
                     )
                     proposals.append(Proposal(rule, spelling, new_key, new_node, change_type))
-            request = ChangeRequest("set", lambda rule_set: edits.set_rules(rule_set, proposals), reason)
+            ownership = Ownership.TAKE if force else Ownership.SHARE
+            request = ChangeRequest(
+                "set", partial(commands.set_rules, proposals=proposals), reason, ownership=ownership
+            )
             return editor.change(request)
 
         has_options = any(parse_key(key)[0] == CONFIGURATION_KEY for key, _ in assignments)
-        return self._change(change, dry_run=dry_run, check_options=has_options)
-
-    def _change[ResultT: ChangeResult](
-        self, change: Callable[[OverrideEditor], ResultT], *, dry_run: bool, check_options: bool = True
-    ) -> ResultT:
-        """Open an override editor and call ``change`` with it.
-
-        If ``check_options`` is true, ``change`` is first called as a dry run to validate the service options it sets.
-        """
-
-        def run(*, dry_run: bool, secret_options: Collection[KeyPath] = ()) -> ResultT:
-            with open_editor(self.session, self.environment_id, dry_run=dry_run, with_readers=True) as editor:
-                return change(replace(editor, secret_options=secret_options))
-
-        if not check_options:
-            return run(dry_run=dry_run)
-        return self._build_option_checker().check_and_change(run, dry_run=dry_run)
-
-    def _build_option_checker(self) -> OptionChecker:
-        return OptionChecker(self.session, self.environment_id, self.source)
+        return change_overrides(
+            self.session, self.environment_id, self.source, change, dry_run=dry_run, check_options=has_options
+        )
 
     def unset(
         self,
@@ -185,7 +181,7 @@ class Overrides:
             raise SettingsError("no key was given", hint="give at least one key")
         with open_editor(self.session, self.environment_id, dry_run=dry_run, with_readers=True) as editor:
             scopes = resolve_scopes(editor.inventory, node, role, all_nodes=all_nodes)
-            request = ChangeRequest("unset", lambda rule_set: edits.unset_rules(rule_set, scopes, key_paths), reason)
+            request = ChangeRequest("unset", lambda rule_set: commands.unset_rules(rule_set, scopes, key_paths), reason)
             return editor.change(request)
 
     def clear(
@@ -242,13 +238,13 @@ class Overrides:
             node, role, all_nodes: The nodes that the rules apply to, if the file is in Fuel's ``openstack-config``
                 format.
             prune: Remove the rules that the file manages but no longer declares.
-            force: Let the file replace and manage existing rules that conflict with it. If the document that stores the
+            force: Let the file take over the keys of other owners. If the document that stores the
                 rules is damaged, replace that document too.
             reason: The reason to record in the history. The reasons for individual rules are read from the file.
             new_key, new_node, change_type, dry_run: See ``set_many``.
 
         Raises:
-            TakeoverError: The file would take over an existing rule that has a different value, and ``force`` is false.
+            TakeoverError: The file would replace or cover another owner's rule, and ``force`` is false.
             DamagedRulesError: The stored rules document is damaged, and ``force`` is false.
         """
         overrides_file = file if isinstance(file, OverridesFile) else read_overrides_file(Path(file))
@@ -258,7 +254,7 @@ class Overrides:
             role=role,
             all_nodes=all_nodes,
             prune=prune,
-            force=force,
+            ownership=Ownership.TAKE if force else Ownership.SHARE,
             reason=reason,
             new_key=new_key,
             new_node=new_node,
@@ -269,7 +265,7 @@ class Overrides:
         def change(editor: OverrideEditor) -> ApplyResult:
             return apply_overrides_file(editor, overrides_file, options)
 
-        return self._change(change, dry_run=dry_run)
+        return change_overrides(self.session, self.environment_id, self.source, change, dry_run=dry_run)
 
     def list(
         self,
@@ -301,37 +297,13 @@ class Overrides:
             nodes = view.inventory.select(names, roles) if names or roles else None
             statuses = view.list_overrides(nodes, include_removed=include_removed)
             statuses = add_last_warnings(statuses, self.session.state.get_option_cache_file(self.environment_id))
-            if expiry_cutoff is None:
-                return _add_last_write_to_raw_overrides(statuses, RawDocuments(view))
+        if expiry_cutoff is None:
+            return statuses
         return [
             status
             for status in statuses
             if isinstance(status.override, Rule) and status.override.is_expired(expiry_cutoff)
         ]
-
-
-def _add_last_write_to_raw_overrides(
-    statuses: Sequence[OverrideStatus], documents: RawDocuments
-) -> list[OverrideStatus]:
-    """Set ``last_write`` on the status of each raw override to the latest version of its document.
-
-    A raw override does not store an author or a reason, so the document version supplies them.
-    """
-    client = documents.view.storage.client
-    if not client.keeps_versions:
-        return list(statuses)
-
-    @cache
-    def read_last_write(data_source: str, levels: LevelPath) -> DocumentVersion | None:
-        return next(iter(list_versions(client, documents.locate(levels, data_source), OVERRIDES)), None)
-
-    def add_last_write(status: OverrideStatus) -> OverrideStatus:
-        if not isinstance(status.override, RawOverride):
-            return status
-        address = status.override.address
-        return replace(status, last_write=read_last_write(address.data_source, address.levels))
-
-    return list(map(add_last_write, statuses))
 
 
 def _compute_expiry(until: str | date | None, duration: str | timedelta | None, now: datetime) -> datetime | None:

@@ -29,29 +29,23 @@ from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, Unknown
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
 from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
 from configdb_sync.core.overrides.model.rules import Rule, Scope
-from configdb_sync.core.overrides.parse.edits import NoSuchRuleError
+from configdb_sync.core.overrides.parse.commands import NoSuchRuleError
 from configdb_sync.core.overrides.parse.file import InvalidFileError
-from configdb_sync.core.overrides.parse.file_edit import TakeoverError
-from configdb_sync.core.overrides.parse.raw_documents import RawResult
 from configdb_sync.core.overrides.parse.replacement import Replacement
-from configdb_sync.core.overrides.render.node_data import RawOverride
 from configdb_sync.core.overrides.report.results import (
     ApplyResult,
     ChangeResult,
     ExportResult,
     OverrideStatus,
+    RawResult,
     RemovedOverride,
     ValueChange,
 )
 from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.overrides.tracking.states import DeploymentState, NodeState, State
-from configdb_sync.core.overrides.validate.validation import (
-    InvalidRuleError,
-    RuleConflictError,
-    Secret,
-    TypeMismatchError,
-    UnknownKeyError,
-)
+from configdb_sync.core.overrides.validate.ownership import TakeoverError
+from configdb_sync.core.overrides.validate.rules import RuleConflictError, UnknownKeyError
+from configdb_sync.core.overrides.validate.values import InvalidRuleError, Secret, TypeMismatchError
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
 from configdb_sync.core.queries.stored_keys import StoredKey
@@ -127,7 +121,6 @@ __all__ = [
     "Plan",
     "PlanChangedError",
     "PropertyChange",
-    "RawOverride",
     "RawResult",
     "RemovedOverride",
     "Replacement",

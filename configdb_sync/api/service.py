@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.wiring.override_access import lock_for_writing, open_editor, open_view
+from configdb_sync.api.wiring.override_access import lock_for_writing, open_editor, open_view, start_finishing_changes
 from configdb_sync.api.wiring.queries import open_stored_nodes
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.session import Session
@@ -25,6 +25,7 @@ from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.model.plugin_secrets import PluginScan, PluginSecrets, read_plugin_blocks
+from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse.file import OverridesFile
 from configdb_sync.core.overrides.parse.file_apply import ApplyOptions, apply_overrides_file
@@ -33,6 +34,7 @@ from configdb_sync.core.overrides.report.managed_rules import ManagedRules, comp
 from configdb_sync.core.overrides.report.results import ApplyResult, OverrideStatus
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import KeyState
+from configdb_sync.core.overrides.validate.ownership import Ownership
 from configdb_sync.core.overrides.validate.validated_changes import check_and_change
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.node_values import NodeValuesPage
@@ -223,24 +225,26 @@ class ServiceApi:
         reason: str | None,
         force: bool,
         dry_run: bool,
-        check: Callable[[Sequence[Rule]], None],
+        check: Callable[[RuleSet], None],
     ) -> ApplyResult:
         """Make the rules that ``file`` manages equal to its entries, as ``override apply --prune`` does.
 
         Unlike the command, this method does not contact the nodes, and does not replace a damaged rules document. It
-        also requires ``force`` to take over an equal rule, because its owner would lose it when the tool removes it.
+        also requires ``force`` for an equal rule of another owner.
 
         Args:
             author, run: The HTTP caller and the request ID, for the history.
-            check: Called under the environment lock with the rules that ``file`` currently manages. It can raise an
-                exception to reject the change.
+            check: Called under the environment lock with the current rules. It can raise an exception to
+                reject the change.
 
         Raises:
             BusyError: A sync holds the environment lock.
             SettingsError: An entry is invalid, or conflicts with another owner's rule. Nothing has changed.
         """
         session = replace(self._limit_lock_wait(), author=author, run_id=run)
-        options = ApplyOptions(prune=True, force=force, reason=reason, strict_ownership=True, check=check)
+        options = ApplyOptions(
+            prune=True, reason=reason, ownership=Ownership.TAKE if force else Ownership.REFUSE, check=check
+        )
 
         def change(*, dry_run: bool) -> ApplyResult:
             with open_editor(session, environment_id, dry_run=dry_run, with_readers=True) as editor:
@@ -258,6 +262,10 @@ class ServiceApi:
             statuses = replace(view, inventory=inventory).list_overrides(include_removed=True)
             rule_set = view.storage.read_rules()
             return group_by_manager(statuses, rule_set, view.storage.iter_changes(rule_set), inventory.nodes, view.now)
+
+    def finish_changes(self) -> None:
+        """Start to finish the changes that were interrupted, for example when this service was killed."""
+        start_finishing_changes(self.session, self.session.open_client)
 
     def compute_rules_version(self, rules: Iterable[Rule]) -> str:
         """Return a digest of ``rules`` that does not reveal their values. It is the same in every server process."""

@@ -7,7 +7,7 @@ from configdb_sync.basics.common.jsonvalues import Json, iter_scalars
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import parse_assignment
-from configdb_sync.core.overrides.validate.validation import Untyped, unwrap_value
+from configdb_sync.core.overrides.validate.values import Untyped, unwrap_value
 from configdb_sync.errors import SettingsError
 
 

@@ -185,9 +185,8 @@ def override(
 ) -> ExitCode:
     """Write a raw override.
 
-    A raw override replaces a whole top-level key on all nodes at or below the level. If Fuel changes that key later,
-    the change has no effect. At a node's level, a raw override also prevents the rules for that key from being applied.
-    To change only the key that you specify, use `configdb-sync override set`.
+    A raw override changes the keys that it names in one data source, on all nodes at or below the level. At a node's
+    level, it takes precedence over rules. To change every file that has the key, use `configdb-sync override set`.
     """
     values: list[tuple[str | KeyPath | None, Json]] = [
         parse_non_secret_assignment(text, _USE_FILE_HINT) for text in assignments

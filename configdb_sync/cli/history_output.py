@@ -23,7 +23,7 @@ from configdb_sync.core.history.versions import VersionDiff
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
 from configdb_sync.core.overrides.model.rules import Rule
-from configdb_sync.core.overrides.parse.file_edit import describe_origin
+from configdb_sync.core.overrides.validate.ownership import describe_origin
 from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.report.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change

@@ -307,20 +307,23 @@ def _build_forget_output(environment_id: int, result: ForgetResult) -> ForgetOut
 
 
 def _build_removed_node_row(removed_node: RemovedNode) -> RemovedNodeRow:
-    documents = [
-        RemovedDocumentRow(
+    documents = []
+    for document in removed_node.documents:
+        raw = [rule for rule in removed_node.rules if rule.sent and rule.data_source == document.data_source]
+        last = max(raw, key=lambda rule: rule.created_at, default=None)
+        row = RemovedDocumentRow(
             data_source=document.data_source,
             values=document.value_count,
-            overrides=list(document.raw_keys),
-            author=document.last_change.author if document.last_change else None,
-            comment=document.last_change.comment if document.last_change else None,
-            time=document.last_change.time if document.last_change else None,
+            overrides=[rule.key[0] for rule in raw],
+            author=last.author if last else None,
+            comment=last.reason if last else None,
+            time=last.created_at.isoformat() if last else None,
             record=document.has_record,
             retained=list(document.retained_keys),
         )
-        for document in removed_node.documents
-    ]
-    sources, rule_keys = [*removed_node.sources, *removed_node.other_sources], [rule.key for rule in removed_node.rules]
+        documents.append(row)
+    rule_keys = [rule.key for rule in removed_node.rules if not rule.scope.is_level]
+    sources = [*removed_node.sources, *removed_node.other_sources]
     return RemovedNodeRow(removed_node.node.id, removed_node.node.fqdn, sources, rule_keys, documents)
 
 
@@ -354,14 +357,10 @@ def _format_removed_node(removed_node: RemovedNode) -> Iterator[str]:
     yield f"node {removed_node.node.id}{f' ({removed_node.node.fqdn})' if removed_node.node.fqdn else ''} is gone"
     for rule in removed_node.rules:
         file_hint = f" (also remove the rule from the file {rule.manager})" if rule.manager else ""
-        yield f"  rule on {format_key(rule.key)} {rule.provenance}{file_hint}"
+        kind = f"raw override in {rule.data_source} of" if rule.scope.is_level else "rule on"
+        yield f"  {kind} {format_key(rule.key)} {rule.provenance}{file_hint}"
     for document in removed_node.documents:
         yield f"  {document.data_source}: values of {format_count(document.value_count, 'key')}"
-        if document.raw_keys:
-            yield f"    raw overrides: {format_names(document.raw_keys)}"
-        if change := document.last_change:
-            comment = f": {change.comment}" if change.comment else ""
-            yield f"    last set by {change.author or 'someone'} at {change.time or 'an unknown time'}{comment}"
         if document.retained_keys:
             yield f"    original values kept in case the node returns: {format_names(document.retained_keys)}"
     if removed_node.other_sources:

@@ -49,7 +49,6 @@ from configdb_sync.cli.override_output import (
     format_rule_change,
     show_change_and_sync,
     show_errors_or_next_step,
-    show_raw_documents,
     show_rule_change,
     sync_changed_nodes,
 )
@@ -59,7 +58,7 @@ from configdb_sync.core.overrides.model.holds import FAILURE_HINT, UNFINISHED_HI
 from configdb_sync.core.overrides.report.results import ChangeResult, OverrideOutput
 from configdb_sync.core.overrides.report.warnings import CHANGED_LIST_HINT
 from configdb_sync.core.overrides.tracking.states import HELD
-from configdb_sync.core.overrides.validate.validation import Secret
+from configdb_sync.core.overrides.validate.values import Secret
 from configdb_sync.errors import SettingsError
 
 _USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
@@ -187,6 +186,8 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
 @new_key_option
 @new_node_option
 @change_type_option
+@click.option("--replace", is_flag=True, help="Make a mapping drop the keys that it does not name.")
+@click.option("--force", is_flag=True, help="Take over keys that an overrides file or a tool has in the same scope.")
 def set_overrides(
     env: Environment, *, assignments: Sequence[str], files: Sequence[str], removals: Sequence[str], **options: Any
 ) -> ChangeResult:
@@ -196,7 +197,7 @@ def set_overrides(
     option in the form FILE:SECTION/OPTION.
 
     VALUE is converted to the type of the current value. Write a list as [a, b] for a Hiera key, and as a,b for a
-    service option.
+    service option. A mapping changes only the keys that it names.
     """
     # Read the files first, so that the mistake `KEY --from-file FILE` produces an error about the --from-file syntax.
     secrets = _read_secrets(files)
@@ -249,8 +250,7 @@ def clear_overrides(env: Environment, *, reason: str | None, dry_run: bool, sync
         show_message(f"Environment {env.id} has no overrides.")
         return ExitCode.OK
     show_message(f"Plan for environment {env.id}; nothing has been removed yet:")
-    show_raw_documents(preview, "removed", dry_run=True)
-    show_escaped_lines([*format_rule_change(preview), *preview.notes])
+    show_escaped_lines(format_rule_change(preview))
     if dry_run:
         return show_errors_or_next_step(preview, dry_run=True)
     if not ask_for_confirmation(f"Remove all overrides of environment {env.id}?", yes=yes):

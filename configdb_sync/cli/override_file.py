@@ -37,8 +37,8 @@ from configdb_sync.cli.override_output import show_changed_rules, show_rule_chan
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse.file import OverridesFile, parse_file
 from configdb_sync.core.overrides.parse.file_apply import check_overrides_file
-from configdb_sync.core.overrides.parse.file_edit import describe_manager
 from configdb_sync.core.overrides.report.results import ApplyResult, OverrideOutput
+from configdb_sync.core.overrides.validate.ownership import describe_manager
 from configdb_sync.errors import SettingsError
 
 
@@ -89,8 +89,8 @@ def export_overrides(env: Environment, *, output: Path | None, name: str | None,
         show_note("Secrets are omitted. Add --show-secrets, or set these variables before you apply the file:")
         show_notes(f"  {variable}" for variable in export.variables)
     if export.omitted:
-        omitted_names = format_names(f"{address.key} {address.location}" for address in export.omitted)
-        show_notes([f"Raw overrides are omitted: {omitted_names}"])
+        omitted_names = format_names(map(str, export.omitted))
+        show_notes([f"A file cannot express raw overrides, so it omits {omitted_names}."])
 
 
 def _with_overrides_file(function: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
@@ -127,7 +127,7 @@ def _with_overrides_file(function: Callable[..., ExitCode]) -> Callable[..., Exi
 @click.option(
     "--force",
     is_flag=True,
-    help="Overwrite conflicting rules from other files or commands. Also replace all stored rules if they are damaged.",
+    help="Take over keys from other files, tools or commands. Also replace all stored rules if they are damaged.",
 )
 @click.option(
     "--syntax-only", is_flag=True, help="With --dry-run, check only the syntax. Does not require ConfigDB or secrets."
@@ -153,8 +153,9 @@ def apply_overrides(
     All entries are applied atomically. Use - as FILE to read standard input. If FILE specifies an environment, that
     environment is the default for --env.
 
-    FILE takes over every rule that it declares, even if another file or a command set the rule first. Rules that FILE
-    does not manage are listed but not changed. They affect --exit-code only if FILE has `complete: true`.
+    An equal rule that another file, a tool or a command has set stays with its owner, unless you pass --force. Other
+    rules that FILE does not manage are listed but not changed. They affect --exit-code only if FILE has
+    `complete: true`.
 
     FILE can also be in Fuel's openstack-config format. Each option then becomes a rule, and you must select the nodes
     with --all, --role or --node.
@@ -172,7 +173,7 @@ def apply_overrides(
         show_changed_rules(result)
     else:
         show_rule_change(result, dry_run=dry_run)
-    show_notes(_format_notes(result))
+    show_notes(_format_notes(result, file.content.name))
     if output_format == "text":
         show_message(_format_total(result, dry_run=dry_run))
     if sync and (sync_exit_code := sync_changed_nodes(env, result)):
@@ -205,21 +206,24 @@ def _build_apply_output(name: str, environment_id: int, result: ApplyResult, *, 
     )
 
 
-def _format_notes(result: ApplyResult) -> Iterator[str]:
+def _format_notes(result: ApplyResult, name: str) -> Iterator[str]:
     if result.replaced_damaged:
         yield "Found a damaged or missing rules document. --force rebuilds it from this file alone."
+    rules = [status.override for status in result.statuses if isinstance(status.override, Rule)]
+    if names := format_names(f"{rule} (set by {describe_manager(rule)})" for rule in rules if rule.manager != name):
+        yield f"These equal rules stay with their owners, unless you pass --force: {names}."
     if result.expired_keys:
         yield f"The entry for {format_names(map(format_key, dict.fromkeys(result.expired_keys)))} has expired."
     if result.left_out:
         yield "These entries are not service options, so they are not converted to rules and remain in Fuel:"
         yield from (f"  {format_key(key)}" for key in result.left_out)
-    if rules := result.undeclared:
-        pronoun = "them" if rules[1:] else "it"
-        yield f"The file no longer declares {', '.join(map(str, rules))}; --prune removes {pronoun}."
+    if undeclared := result.undeclared:
+        pronoun = "them" if undeclared[1:] else "it"
+        yield f"The file no longer declares {', '.join(map(str, undeclared))}; --prune removes {pronoun}."
     for manager in dict.fromkeys(map(describe_manager, result.unmanaged)):
         names = ", ".join(str(rule) for rule in result.unmanaged if describe_manager(rule) == manager)
         yield f"The file does not declare {names} (set by {manager})."
-    if names := format_names(f"{format_key([address.key])} {address.location}" for address in result.raw):
+    if names := format_names(map(str, result.raw)):
         yield f"A file cannot manage raw overrides, so these are left unchanged: {names}."
 
 

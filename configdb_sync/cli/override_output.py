@@ -25,12 +25,15 @@ from configdb_sync.cli.output import show_error, show_escaped_lines, show_messag
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.rules import Rule, Scope
 from configdb_sync.core.overrides.options.service_options import describe_ensure_change
-from configdb_sync.core.overrides.parse.file_edit import describe_origin
-from configdb_sync.core.overrides.parse.raw_documents import RawResult
-from configdb_sync.core.overrides.parse.raw_warnings import format_warnings
-from configdb_sync.core.overrides.report.results import ChangeResult, OverrideStatus, RemovedOverride, ValueChange
-from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.overrides.report.results import (
+    ChangeResult,
+    OverrideStatus,
+    RawResult,
+    ValueChange,
+)
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind, format_warnings
 from configdb_sync.core.overrides.tracking.states import NodeState, State
+from configdb_sync.core.overrides.validate.ownership import describe_origin
 lazy from configdb_sync.cli import execution
 
 _MAX_VALUE_CHANGES = 20
@@ -149,7 +152,7 @@ def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Ite
 
     If ``syncing`` is true, the "pending" state is omitted, because a sync follows immediately.
 
-    New rules are listed first, followed by existing rules, raw overrides and unset rules. A replaced rule is listed
+    New rules are listed first, followed by existing rules and unset rules. A replaced rule is listed
     below its replacement. Rules that differ only in their node share a line::
 
         Set workers_max = 8 for nodes 1, 2
@@ -161,21 +164,13 @@ def _format_changed_rules(result: ChangeResult, *, syncing: bool = False) -> Ite
     new_rules = [rule for rule in statuses if rule in added_rules]
     existing_rules = [rule for rule in statuses if rule not in added_rules]
     successors = _find_successors(result.removed_rules, new_rules)
-    # A raw change or an undo lists an existing rule only if that rule is blocked or taken over.
-    taken_over_rules = set(result.takeovers.values())
-    blocked_rules = [rule for rule in existing_rules if isinstance(result, RawResult) and rule not in taken_over_rules]
-    unchanged_rules = [rule for rule in existing_rules if rule not in blocked_rules]
 
-    for label, section in (("Set", new_rules), ("Unchanged:", unchanged_rules), ("Blocked rule:", blocked_rules)):
+    for label, section in (("Set", new_rules), ("Unchanged:", existing_rules)):
         for rules in _group_rules(section):
             yield f"{label} {_format_rules(rules, result.masker)}"
             yield from _format_predecessors(rules, successors, result)
             yield from _format_group_states([statuses[rule] for rule in rules], syncing=syncing)
             yield from _format_readers(rules, result)
-
-    for status in result.statuses:
-        if not isinstance(status.override, Rule):
-            yield from format_override_status(status)
 
     for rules in _group_rules(rule for rule in result.removed_rules if rule not in successors):
         origin = f" (from the file {rules[0].manager})" if rules[0].manager else ""
@@ -192,7 +187,7 @@ def _find_successors(removed_rules: Iterable[Rule], new_rules: Iterable[Rule]) -
     successors = {}
     for rule in removed_rules:
         # A permanent rule also replaces the temporary one, unless the same change sets a new temporary rule.
-        permanent_id = (rule.scope, rule.key, False)
+        permanent_id = rule.id._replace(is_temporary=False)
         if successor := new_rules_by_id.get(rule.id) or new_rules_by_id.get(permanent_id):
             successors[rule] = successor
     return successors
@@ -229,7 +224,9 @@ def _group_rules(rules: Iterable[Rule]) -> Iterable[list[Rule]]:
     """Group the rules that differ only in their node, as `--node 1,2,3` creates them."""
     groups = defaultdict(list)
     for rule in rules:
-        groups[replace(rule, scope=Scope("node")) if rule.scope.kind == "node" else rule].append(rule)
+        groups[
+            replace(rule, scope=Scope(rule.scope.kind)) if rule.scope.kind in {"node", "node-level"} else rule
+        ].append(rule)
     return groups.values()
 
 
@@ -240,7 +237,7 @@ def _format_warnings(result: ChangeResult, omitted_kinds: Collection[WarningKind
         return warning.kind not in omitted_kinds and not is_redundant
 
     warnings = {warning: ids for warning, ids in result.warnings.items() if is_shown(warning)}
-    for line in format_warnings(warnings, "`configdb-sync override set KEY=VALUE --node NODE`"):
+    for line in format_warnings(warnings):
         yield Note(f"Warning: {line}")
 
 
@@ -250,16 +247,8 @@ def format_override_status(status: OverrideStatus) -> Iterator[str]:
     if isinstance(override, Rule):
         yield format_assignment(override, status.value)
         yield f"  {format_rule_author(override)}"
-    elif isinstance(override, RemovedOverride):
-        yield f"{format_key(status.key)} is reverted to the value from Fuel"
     else:
-        yield f"{format_key(status.key)} = {format_value(status.value)} {override.address.location} (raw)"
-        if change := status.last_change:
-            reason = f": {change.reason}" if change.reason else ""
-            yield f"  by {change.author}, {format_time(change.time)}{reason}"
-        elif version := status.last_write:
-            comment = f": {version.comment}" if version.comment else ""
-            yield f"  document last written by {version.author or 'someone'}, {version.time}{comment}"
+        yield f"{format_key(status.key)} is reverted to the value from Fuel"
     yield from (f"  {state}" for state in _format_states(status))
     yield from (f"  Warning: {warning}" for warning in status.warnings)
 
@@ -272,8 +261,9 @@ def format_rule_author(rule: Rule) -> str:
 
 
 def _format_rules(rules: Sequence[Rule], masker: Masker) -> str:
-    scope = format_node_ids([rule.scope.name for rule in rules]) if rules[1:] else None
-    return format_assignment(rules[0], masker.mask(rules[0].key, rules[0].value), scope)
+    names = [rule.scope.name for rule in rules]
+    scope = f"levels {format_names(names)}" if rules[0].scope.is_level else format_node_ids(names)
+    return format_assignment(rules[0], masker.mask(rules[0].key, rules[0].value), scope if rules[1:] else None)
 
 
 def format_assignment(rule: Rule, masked_value: JsonOrAbsent, scope: str | None = None) -> str:
@@ -282,6 +272,7 @@ def format_assignment(rule: Rule, masked_value: JsonOrAbsent, scope: str | None 
     Pass ``scope`` to replace the default description of the target nodes.
     """
     value = "(removed)" if rule.remove else format_value(masked_value)
+    value += " (replace)" if rule.replace else ""
     source = f" in {rule.data_source}" if rule.data_source else ""
     expiry = f" until {format_time(rule.expires_at)}" if rule.expires_at else ""
     return f"{format_key(rule.key)} = {value}{source} for {scope or rule.scope}{expiry}"

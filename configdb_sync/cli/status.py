@@ -30,7 +30,6 @@ from configdb_sync.operations.findings.model import (
     NO_EARLIER_VERSION,
     Finding,
     FindingKind,
-    can_spread,
     describe_drift_choices,
     describe_failed_value,
     group_findings,
@@ -188,7 +187,7 @@ def _explain_undeployed_keys(export: StatusExport) -> None:
         if any(finding.kind is FindingKind.PLUGIN_DISABLED for finding in findings):
             continue  # `deploy` refuses to run until the plugin is enabled.
         # Another deployment would not help these keys. The notes about their findings say what does.
-        stuck = (finding for finding in findings if can_spread(finding) or is_erased_override(finding))
+        stuck = (finding for finding in findings if is_erased_override(finding))
         stuck_names = {finding.key for finding in stuck if finding.key}
         if summary.unknown_reason and summary.keys:
             note = f"it is unknown which overrides are deployed: {summary.unknown_reason}."

@@ -8,8 +8,8 @@ from configdb_sync import errors
 from configdb_sync.basics.common.hints import add_environment, shorten_message
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
-from configdb_sync.core.overrides.parse.file_edit import TakeoverError
-from configdb_sync.core.overrides.validate.validation import RuleConflictError
+from configdb_sync.core.overrides.validate.ownership import TakeoverError
+from configdb_sync.core.overrides.validate.rules import RuleConflictError
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.tenants import errors as tenant_errors
@@ -82,10 +82,10 @@ def explain_invalid_input(environment_id: int) -> Iterator[None]:
     """Convert an error about the keys, nodes or rules in a request to ``HTTPError`` 400 or 409.
 
     Unlike ``translate_error``, this keeps the hint. The hints of these errors name the fields of the request, or
-    suggest a similar key.
+    suggest a similar key. If ConfigDB rejects the request, its reason is kept too.
     """
     try:
         yield
-    except errors.SettingsError as error:
+    except (errors.SettingsError, errors.RequestRejectedError) as error:
         status = 409 if isinstance(error, TakeoverError | RuleConflictError) else 400
         raise http_error(status, shorten_message(add_environment(str(error), environment_id))) from error

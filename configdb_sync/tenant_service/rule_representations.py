@@ -14,10 +14,10 @@ from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse.export import build_entry
 from configdb_sync.core.overrides.parse.file import Entry
-from configdb_sync.core.overrides.parse.file_edit import describe_origin
 from configdb_sync.core.overrides.report.managed_rules import ManagedRules, RuleState
 from configdb_sync.core.overrides.report.results import ApplyResult, NodeStateOutput, OverrideStatus, ValueChange
-from configdb_sync.core.overrides.validate.validation import Proposal
+from configdb_sync.core.overrides.validate.ownership import describe_origin
+from configdb_sync.core.overrides.validate.rules import Proposal
 from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.tenants.representations import Body, Count, SelfLink
 from configdb_sync.tenants.urls import quote_path

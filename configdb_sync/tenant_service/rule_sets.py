@@ -8,6 +8,7 @@ from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse.file import check_name, convert_document
 from configdb_sync.core.overrides.report.managed_rules import ManagedRules, RuleState
@@ -66,8 +67,11 @@ def _apply(
 ) -> ApiResponse:
     environment_id, name, dry_run = request.environment, request.match.rule_set, request.query.dry_run
 
-    def check_current_rules(rules: Sequence[Rule]) -> None:
-        if must_exist and not rules:
+    def check_current_rules(rule_set: RuleSet) -> None:
+        rules = [rule for rule in rule_set.rules if rule.manager == name]
+        # The client may be repeating a deletion that was interrupted.
+        removed = (rule for change in rule_set.history if rule_set.unfinished for rule in change.removed)
+        if must_exist and not rules and all(rule.manager != name for rule in removed):
             raise _build_missing_error(request)
         _check_preconditions(request, rules)
 

@@ -159,13 +159,15 @@ def _create_context(service: TenantsService, metrics_directory: Path) -> Service
     registry = Registry(database, max_listed=options.listed)
     request_metrics = metrics.RequestMetrics(metrics_directory, options.metrics_tenants)
     client = LazyClient(service.connect)
+    documents = service.documents(client)
+    documents.finish_changes()
     return ServiceContext(
         registry,
         ApiLimits(retention=int(options.retention * MICROSECONDS_PER_DAY)),
         metrics=request_metrics,
         client=client,
         drivers=service.drivers(registry, client, request_metrics.count_driver_failure),
-        documents=service.documents(client),
+        documents=documents,
         worker=OutboxWorker(registry, client, SystemClock(), service.configdb_database_url),
     )
 

@@ -21,13 +21,12 @@ from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch, RolloutJournal
 from configdb_sync.core.deploy.plan import Batch, ChangedKey
-from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.model.failures import ChangedLeaf, ChangedValue, FailedChange, Failure
 from configdb_sync.core.overrides.model.holds import Copies, Hold
 from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope
 from configdb_sync.core.overrides.options.service_options import ServiceOption
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
-from configdb_sync.core.overrides.render.node_data import RawAddress, RawOverride
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange, UnverifiedKey
 from configdb_sync.infrastructure.http.transport import HttpResponse
 from configdb_sync.infrastructure.store.bootstrap import open_store
@@ -138,7 +137,7 @@ def _add_failed_value(run: Master) -> None:
     failure = Failure(node_ids=("2",), reason="down: nova-compute", time=now)
     change = FailedChange(values=values, failure=failure, node_ids=("2",), digests=frozenset({(key, "0" * 24)}))
     # Node 9 does not exist, so its copies change no file.
-    copies = Copies(node_ids=("9",), rules=(fallback,), raw=(RawOverride(RawAddress("astute", (), key[0]), 3),))
+    copies = Copies(node_ids=("9",), rules=(fallback,))
     hold = Hold(keys=(key,), copies=(Copies(), copies), free_ids=("1",), rollout_id="rollout")
 
     def store(editor: HoldEditor) -> None:

@@ -6,6 +6,7 @@ from contextlib import closing, suppress
 from configdb_sync.api.admin.serve import read_public_credentials
 from configdb_sync.api.admin.services import ServiceDefinition, check_services
 from configdb_sync.api.wiring import sources
+from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import find_interrupted_batch
 from configdb_sync.api.wiring.session import Session, open_service_session
@@ -16,6 +17,7 @@ from configdb_sync.core.deploy.interruption import RolloutInterruptedError
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.inventory.selection import Names
+from configdb_sync.core.overrides.report.kept_overrides import describe_kept_overrides
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.node_list import get_skip_reason
 from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME
@@ -63,6 +65,8 @@ def run_checks(
         "Keystone", lambda: master.check_keystone(session.settings, session.environ, session.get_default_trust)
     )
     yield run_check("ConfigDB", lambda: _check_configdb(session, environment_id))
+    if database_check.result == "ok":
+        yield from _check_kept_overrides(session, environment_id)
     nailgun_check = run_check("Nailgun", lambda: _check_nailgun(session, environment_id))
     yield nailgun_check
     if nailgun_check.result == "failed":
@@ -141,6 +145,21 @@ def _check_configdb(session: Session, environment_id: int | None) -> str:
                 check_structure(client, synced_id, environment_session.settings.levels)
     with session.open_client() as client:
         return master.check_configdb(client, environment_id, is_insecure=session.settings.configdb_insecure)
+
+
+def _check_kept_overrides(session: Session, environment_id: int | None) -> Iterator[HealthCheck]:
+    """Yield a warning for each override that the upgrade has kept. The check of ConfigDB reports any errors."""
+    with closing(session.open_database()) as database:
+        synced_ids = RunStore(database, session.clock).list_synced_environments()
+    for synced_id in sorted(synced_ids) if environment_id is None else [environment_id]:
+        with (
+            suppress(ConfigDBSyncError),
+            open_view(session.for_environment(synced_id, offline=True), synced_id) as view,
+        ):
+            rule_set = view.read_rules()
+            rule_set = rule_set if rule_set.revision else view.adopt(rule_set).rule_set
+            for line in describe_kept_overrides(rule_set, synced_id, view.load_masker(rule_set)):
+                yield HealthCheck("overrides", "warning", line)
 
 
 def _check_nailgun(session: Session, environment_id: int | None) -> str | None:

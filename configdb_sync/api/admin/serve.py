@@ -182,7 +182,9 @@ def _build_server_settings(
         with suppress(ConfigDBSyncError):
             if has_database(parse_database_url(session.database_url, "the state database"), "the state database"):
                 open_state_database()
-        return SessionHooks(replace(session, get_shared_database=open_state_database), application)
+        hooks = SessionHooks(replace(session, get_shared_database=open_state_database), application)
+        hooks.finish_changes()
+        return hooks
 
     create_policy()  # Reports an invalid policy before the fork.
     return app.ServerSettings(

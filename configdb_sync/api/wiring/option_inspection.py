@@ -3,13 +3,16 @@
 Syncs do not use this module.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
+from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.report.results import ChangeResult
 from configdb_sync.core.overrides.validate.validated_changes import check_and_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
@@ -98,11 +101,27 @@ class OptionChecker:
                     return {node.uid for node in nailgun.list_nodes(self.environment_id) if node.online}
         return None
 
-    def check_and_change[ResultT: ChangeResult](self, change: Callable[..., ResultT], *, dry_run: bool) -> ResultT:
-        """Validate the service options that a change sets, and then apply the change.
 
-        See ``validated_changes.check_and_change`` for details.
-        """
-        return check_and_change(
-            change, self.inspect_options, self.cache_file, can_inspect=self.services is not None, dry_run=dry_run
-        )
+def change_overrides[ResultT: ChangeResult](
+    session: Session,
+    environment_id: int,
+    source: str | Path | None,
+    change: Callable[[OverrideEditor], ResultT],
+    *,
+    dry_run: bool,
+    check_options: bool = True,
+) -> ResultT:
+    """Open an override editor and call ``change`` with it.
+
+    If ``check_options`` is true, ``change`` is first called as a dry run to validate the service options that it sets.
+    """
+
+    def run(*, dry_run: bool, secret_options: Collection[KeyPath] = ()) -> ResultT:
+        with open_editor(session, environment_id, dry_run=dry_run, with_readers=True) as editor:
+            return change(replace(editor, secret_options=secret_options))
+
+    if not check_options:
+        return run(dry_run=dry_run)
+    checker = OptionChecker(session, environment_id, source)
+    can_inspect = checker.services is not None
+    return check_and_change(run, checker.inspect_options, checker.cache_file, can_inspect=can_inspect, dry_run=dry_run)

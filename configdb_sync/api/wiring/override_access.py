@@ -4,8 +4,9 @@ These functions use a session to connect to ConfigDB, lock the environment and c
 """
 
 import socket
+import threading
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from dataclasses import replace
 from datetime import datetime
 from functools import cache, partial
@@ -16,6 +17,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.api.wiring.tracking import open_tracker, track_changes
 from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.store.storage import OverrideStorage
@@ -25,6 +27,7 @@ from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import lock_environment
 from configdb_sync.infrastructure.store.records import load_edited_keys, load_written_values
+from configdb_sync.infrastructure.store.runs import RunStore
 lazy from configdb_sync.tenants.registry import Registry
 lazy from configdb_sync.tenants.task import TaskOwners
 
@@ -78,6 +81,22 @@ def open_editor(
             has_nailgun=session.settings.nailgun is not None,
         )
         yield _build(create_editor, session, storage)
+
+
+def start_finishing_changes(
+    session: Session, open_client: Callable[[], AbstractContextManager[ConfigDBClient]]
+) -> None:
+    """Render what interrupted changes have left, in the background. A failure is left to the next change or sync."""
+
+    def finish() -> None:
+        with OptionalSteps().attempt(Step.STATUS), closing(session.open_database()) as database:
+            for environment_id in sorted(RunStore(database, session.clock).list_synced_environments()):
+                with suppress(ConfigDBSyncError), open_client() as client:
+                    if OverrideStorage.open(client, environment_id).read_rules_document()[0].get("unfinished"):
+                        with open_editor(replace(session, shared_client=client), environment_id) as editor:
+                            editor.finish()
+
+    threading.Thread(target=finish, name="finish-changes", daemon=True).start()
 
 
 @contextmanager

@@ -39,8 +39,8 @@ from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMoni
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.nodes import select_nodes
 from configdb_sync.core.inventory.selection import Names, Selection, list_names
-from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report

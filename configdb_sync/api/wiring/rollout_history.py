@@ -14,9 +14,10 @@ from configdb_sync.core.deploy.history import RolloutHistory
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
-from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.run import Run
@@ -94,7 +95,7 @@ def review_history(
         record_outages(store, journal)
         if is_held:
             tracker.refresh(nailgun, journal.find_own_transaction)
-            history.confirm_deployed(nodes, health)
+            history.change_holds(HoldRequest(HoldEditor.update))
 
 
 def forget_erased_nodes(session: Session, database: Database, environment_id: int) -> None:

@@ -26,8 +26,6 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.core.inventory.selection import Selection
-from configdb_sync.core.overrides.editor import HoldRequest
-from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -166,14 +164,8 @@ def open_run(
                 options.stage,
                 node_source.nailgun,
             ),
-            update_holds=partial(_update_holds, session, options.environment),
+            open_editor=partial(open_editor, session, options.environment),
         )
-
-
-def _update_holds(session: Session, environment_id: int, check_writable: Callable[[str], None]) -> None:
-    with open_editor(session, environment_id, check_writable=check_writable) as editor:
-        editor.storage.store_converted_holds()
-        editor.change_holds(HoldRequest(HoldEditor.update))
 
 
 def _fetch_secret_fields(node_source: NodeSource) -> set[KeyPath]:

@@ -1,26 +1,29 @@
 """Hooks that the ConfigDB server calls when it handles requests from other tools.
 
-The hooks resolve node names, record writes in the history, and reapply the override rules.
+The hooks resolve node names, and pass writes to the same code as the ``config`` commands.
 """
 
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from configdb_sync.api.wiring.override_access import open_editor
+from configdb_sync.api.wiring.override_access import build_view, open_editor, start_finishing_changes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.common.jsonvalues import Document, Json
 from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connect import open_client
-from configdb_sync.configdb.client.model import ChangeAuthor, DocumentAddress, DocumentEdit
+from configdb_sync.configdb.client.model import OVERRIDES, ChangeAuthor, DocumentAddress
 from configdb_sync.configdb.server.document_paths import DocumentLocation, Kind
 from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, RequestError, RetryLaterError
 from configdb_sync.configdb.server.messages import Authorship
 from configdb_sync.core.inventory.nodes import UnknownNodeError, is_node_id
-from configdb_sync.core.overrides.parse.raw_documents import RawEditor, build_history_only_request
-from configdb_sync.core.overrides.parse.raw_warnings import format_warnings
-from configdb_sync.core.overrides.validate.validation import check_reason
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEdit, RawEditor
+from configdb_sync.core.overrides.plan.preview import find_status_warnings
+from configdb_sync.core.overrides.plan.request import ChangeRequest
+from configdb_sync.core.overrides.report.warnings import format_warnings
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, UnavailableError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
@@ -53,7 +56,7 @@ class SessionHooks:
         As with ``config override --new-node``, a node ID is accepted even if the node has not been synced yet. Raises
         ``RequestError`` if the name cannot be resolved.
         """
-        with _translate_errors(), self._open_client() as client:
+        with _translate_errors(), self.open_client() as client:
             inventory = self.session.load_inventory(client, environment_id)
             name = dict(levels).get(inventory.addresses.node_level, "")
             if name.isdigit():
@@ -63,66 +66,81 @@ class SessionHooks:
                 inventory = replace(inventory, nodes=tuple(node for node in inventory.nodes if node.id == node_id))
             return inventory.resolve_levels(levels, allow_new=True)
 
-    @contextmanager
-    def track_write(self, location: DocumentLocation, kind: Kind, authorship: Authorship) -> Iterator[list[str]]:
-        """Lock the environment while the ``with`` block writes a document, and then record the write.
+    def open_document(self, location: DocumentLocation, kind: Kind) -> _SyncedDocument:
+        """Return a document as third-party clients see it."""
+        return _SyncedDocument(self, location, kind)
 
-        As with ``config override``, the write is added to the history, the rules are reapplied, and the same warnings
-        are reported. Without the lock, the document could change while a stage is syncing the same node, which
-        could make the stage fail. Raises ``RequestError`` on failure.
-        """
-        with _translate_errors(), self._lock_documents(location.environment_id, authorship) as documents:
-            editor = documents.editor
-            address = _build_address(editor, location)
-            # Run these checks first, so that a write is rejected if it could not be recorded in the history.
-            check_reason(authorship.comment)
-            editor.check_writable(address.data_source)
-            if editor.read_rules().holds:
-                editor.storage.store_converted_holds()
-            before, old_rendered = documents.read(address, kind)
-            warnings: list[str] = []
-            yield warnings
-            try:
-                after, _ = documents.read(address, kind)
-                edit = DocumentEdit(address, kind, before, after)
-                request = build_history_only_request(_ACTION, authorship.comment)
-                edit_warnings, errors = documents.record_write(edit, old_rendered, request)
-                rules_route = f"PUT /environments/{location.environment_id}/rules/NAME on the admin endpoint"
-                warnings += format_warnings(edit_warnings, rules_route)
-            except ConfigDBSyncError as error:
-                errors = (error,)
-            if errors:
-                raise RetryLaterError(
-                    f"the document was stored, but the effective data may be outdated until the next sync: {errors[0]}"
-                )
+    def finish_changes(self) -> None:
+        """Start to finish the changes that were interrupted, for example when this service was killed."""
+        start_finishing_changes(self.session, self.open_client)
 
     def find_structure_problem(self, environment_id: int) -> str | None:
         """Return the reason why a synced environment can no longer be synced, and the repair, or None."""
         try:
-            with self._open_client() as client:
+            with self.open_client() as client:
                 check_structure(client, environment_id, self.session.settings.levels)
         except ConfigDBSyncError as error:
             return str(error)
         return None
 
+    def open_client(self, author: ChangeAuthor | None = None) -> ConfigDBClient:
+        """Return a client that bypasses these hooks."""
+        return open_client(InProcessTransport(self.application), author=author, policy=NO_RETRIES)
+
+
+@dataclass(frozen=True)
+class _SyncedDocument:
+    """An implementation of the ConfigDB server's ``SyncedDocument``."""
+
+    hooks: SessionHooks
+    location: DocumentLocation
+    kind: Kind
+
+    def read(self) -> dict[str, Json]:
+        with _translate_errors(), self.hooks.open_client() as client:
+            view = build_view(self.hooks.session, client, self.location.environment_id)
+            return RawDocuments(view).read(_build_address(view, self.location), self.kind)
+
+    def write(
+        self,
+        authorship: Authorship,
+        check: Callable[[Document], None],
+        update: Callable[[Document], dict[str, Json]],
+        named: Collection[KeyPath],
+    ) -> tuple[Document, list[str]]:
+        with _translate_errors(), self._lock(authorship) as documents:
+            address = _build_address(documents.view, self.location)
+
+            def check_and_update(document: Document) -> dict[str, Json]:
+                check(document)
+                for key in named if self.kind == OVERRIDES else ():
+                    document = documents.add_parents(document, address, self.kind, key)
+                return update(document)
+
+            request = ChangeRequest(_ACTION, reason=authorship.comment, shows_values=False)
+            result = documents.write([RawEdit(address, self.kind, check_and_update, named)], request)
+        if result.errors:
+            raise RetryLaterError(
+                f"the document was stored, but the effective data is outdated; repeat the request: {result.errors[0]}"
+            )
+        return result.documents[0].after, format_warnings({**find_status_warnings(result), **result.warnings})
+
     @contextmanager
-    def _lock_documents(self, environment_id: int, authorship: Authorship) -> Iterator[RawEditor]:
-        settings = replace(self.session.settings, wait=min(self.session.settings.wait, _MAX_LOCK_WAIT_SECONDS))
+    def _lock(self, authorship: Authorship) -> Iterator[RawEditor]:
+        """Without the lock, the document could change while a stage is syncing the same node, and make it fail."""
+        session = self.hooks.session
         session = replace(
-            self.session,
-            settings=settings,
+            session,
+            settings=replace(session.settings, wait=min(session.settings.wait, _MAX_LOCK_WAIT_SECONDS)),
             run_id=authorship.run or generate_run_id(),
             is_new_run=authorship.is_new_run,
             author=authorship.author,
         )
         with (
-            self._open_client(ChangeAuthor(run=session.run_id, author=session.author)) as client,
-            open_editor(replace(session, shared_client=client), environment_id) as editor,
+            self.hooks.open_client(ChangeAuthor(run=session.run_id, author=session.author)) as client,
+            open_editor(replace(session, shared_client=client), self.location.environment_id) as editor,
         ):
             yield RawEditor(editor)
-
-    def _open_client(self, author: ChangeAuthor | None = None) -> ConfigDBClient:
-        return open_client(InProcessTransport(self.application), author=author, policy=NO_RETRIES)
 
 
 def _build_address(view: OverrideView, location: DocumentLocation) -> DocumentAddress:

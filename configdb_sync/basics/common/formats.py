@@ -57,7 +57,7 @@ ENVIRONMENT_BOOKKEEPING = StoredFormat("the environment's bookkeeping document i
 # The other keys in this document are data source names. They cannot start with a slash, so "/version" cannot collide.
 NODE_BOOKKEEPING = StoredFormat("the node's bookkeeping document in ConfigDB", 2, key="/version")
 # This version also covers the archive of older changes, which is read only after the rules.
-RULES = StoredFormat("the rules document in ConfigDB", 5)
+RULES = StoredFormat("the rules document in ConfigDB", 6)
 LEDGER = StoredFormat("the node's ledger in ConfigDB", 3)
 
 STATE_DIRECTORY = StoredFormat("the state directory", 1)

@@ -1,5 +1,6 @@
 """The names that configdb-sync uses in ConfigDB: reserved names, component names and level paths."""
 
+import functools
 import hashlib
 from collections.abc import Iterable
 
@@ -84,6 +85,7 @@ def format_level_path(levels: Iterable[tuple[str, str]]) -> str:
     return "/" + "".join(f"{name}/{value}/" for name, value in levels)
 
 
+@functools.lru_cache(maxsize=4096)
 def parse_level_path(path: str) -> LevelPath:
     """Parse a path such as ``/nodes/n1/`` into ``(level, value)`` pairs. Names and values never contain a slash."""
     segments = path.strip("/").split("/") if path != "/" else []

@@ -3,10 +3,11 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.jsonvalues import Document, Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.basics.common.suggestions import suggest_names
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.edits import replace_blocks
 from configdb_sync.configdb.client.model import (
     VALUES,
     Definition,
@@ -189,6 +190,19 @@ def update_document(
         f"other clients keep changing the {kind} of {address.data_source} at {address.level_text}; nothing was written",
         hint="run the command again",
     )
+
+
+def apply_edit(client: ConfigDBClient, edit: DocumentEdit, reason: str | None) -> None:
+    """Store the top-level keys that an edit changes. Raises ``ConcurrentChangeError`` if one has changed meanwhile."""
+    blocks = edit.changed_blocks
+
+    def update(document: dict[str, Json]) -> dict[str, Json]:
+        if not all(is_json_equal(document.get(key, ABSENT), edit.before.get(key, ABSENT)) for key in blocks):
+            message = f"someone else changed the {edit.kind} of {edit.address.data_source}; nothing was written"
+            raise ConcurrentChangeError(message, hint="run the command again")
+        return replace_blocks(document, blocks)
+
+    update_document(client, edit.address, update, kind=edit.kind, reason=reason)
 
 
 def add_location_to_error(error: SettingsError, address: DocumentAddress) -> ConfigDBSyncError:

@@ -1,10 +1,13 @@
-"""Functions that change one key of a document, returning a new document.
+"""Functions that change keys of a document, returning a new document."""
 
-ConfigDB merges only top-level keys. Changing a nested key therefore writes the whole *block*, which is the value of its
-top-level key.
-"""
+from collections.abc import Mapping
 
-from configdb_sync.basics.common.jsonvalues import Document, Json, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.jsonvalues import (
+    ABSENT,
+    Document,
+    Json,
+    JsonOrAbsent,
+)
 from configdb_sync.basics.common.secret_patterns import may_be_secret
 from configdb_sync.basics.common.suggestions import suggest_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
@@ -46,20 +49,13 @@ def has_key(document: Document, path: KeyPath) -> bool:
     return True
 
 
-def set_value(document: Document, base: Document, path: KeyPath, value: Json) -> dict[str, Json]:
+def set_value(document: Document, path: KeyPath, value: Json) -> dict[str, Json]:
     """Return a copy of ``document`` with ``value`` at ``path``.
-
-    If ``document`` lacks the top-level key, that key is first copied from ``base``, the effective data. For example,
-    setting ``rabbit.user`` copies all of ``rabbit``. Otherwise, the new block would hide ``rabbit.password``.
 
     Missing mappings along the path are created, but missing list items are not. Raises ``NoSuchKeyError`` if a parent
     of the key is a scalar.
     """
-    top_key, subpath = path[0], path[1:]
-    if not subpath:
-        return {**document, top_key: value}
-    block = document[top_key] if top_key in document else base.get(top_key, {})
-    return {**document, top_key: _set_nested(block, subpath, value, path)}
+    return dict(_set_nested(dict(document), path, value, path))
 
 
 def remove_key(document: Document, path: KeyPath) -> dict[str, Json]:
@@ -68,47 +64,9 @@ def remove_key(document: Document, path: KeyPath) -> dict[str, Json]:
     return dict(_remove_nested(document, path))
 
 
-def remove_override(overrides: Document, base: Document, path: KeyPath) -> dict[str, Json]:
-    """Return a copy of ``overrides`` without the override at ``path``.
-
-    ``base`` is the effective data as it would be without ``overrides``. A nested key such as ``rabbit.user`` is reset
-    to its value in ``base``, or removed if ``base`` does not contain it. If the ``rabbit`` block is then the same as in
-    ``base``, it no longer overrides anything, and is removed too.
-
-    Raises ``NotOverriddenError`` if the key is not overridden.
-    """
-    top_key, subpath = path[0], path[1:]
-    if top_key not in overrides:
-        raise NotOverriddenError(f"{format_key(path)} is not overridden", hint=_describe_overridden_keys(overrides))
-    if not subpath:
-        return dict(_remove_nested(overrides, path))
-    if not has_key(overrides, path):
-        if not has_key(base, path):
-            raise NotOverriddenError(
-                f"{format_key(path)} is not overridden, and does not exist", hint=_describe_overridden_keys(overrides)
-            )
-        try:
-            new_block: Json = _set_nested(overrides[top_key], subpath, get_value(base, path), path)
-        except NoSuchKeyError:
-            raise NotOverriddenError(
-                f"{top_key} is overridden as a whole, so {format_key(path)} cannot be restored separately",
-                hint=f"remove the override of the key {format_key((top_key,))} instead",
-            ) from None
-    elif has_key(base, path):
-        # If the whole overridden block equals the base, any of its keys may be used to remove it.
-        is_key_unchanged = is_json_equal(get_value(overrides, path), get_value(base, path))
-        if is_key_unchanged and not is_json_equal(overrides[top_key], base[top_key]):
-            raise NotOverriddenError(
-                f"the override of {top_key} does not change {format_key(path)}",
-                hint=_describe_overridden_leaves(overrides[top_key], base.get(top_key), top_key),
-            )
-        new_block = _set_nested(overrides[top_key], subpath, get_value(base, path), path)
-    else:
-        new_block = _remove_and_prune(overrides, base, path)
-    is_redundant = is_json_equal(new_block, base[top_key]) if top_key in base else new_block in ({}, [])
-    if is_redundant:
-        return dict(_remove_nested(overrides, (top_key,)))
-    return {**overrides, top_key: new_block}
+def replace_blocks(document: Document, blocks: Mapping[str, JsonOrAbsent]) -> dict[str, Json]:
+    """Return a copy of a document with these top-level keys replaced. ``ABSENT`` removes a key."""
+    return {key: block for key, block in {**document, **blocks}.items() if block is not ABSENT}
 
 
 def _set_nested(block: Json, subpath: KeyPath, value: Json, path: KeyPath) -> Json:
@@ -139,17 +97,6 @@ def _remove_nested(container: Json, path: KeyPath) -> Json:
     return [*container[:index], *replacement, *container[index + 1 :]]
 
 
-def _remove_and_prune(overrides: Document, base: Document, path: KeyPath) -> Json:
-    """Return the block without the key at ``path``, also removing empty parent mappings that are not in ``base``."""
-    document: Json = _remove_nested(overrides, path)
-    for depth in range(len(path) - 1, 1, -1):
-        parent_path = path[:depth]
-        if has_key(base, parent_path) or get_value(document, parent_path) != {}:
-            break
-        document = _remove_nested(document, parent_path)
-    return document[path[0]]
-
-
 def _parse_index(items: list[Json], key: str) -> int | None:
     """Return ``key`` as an index of ``items``, or None if it is not a number or is out of range."""
     if key.isascii() and key.isdigit() and len(key) <= _MAX_INDEX_DIGITS and int(key) < len(items):
@@ -170,14 +117,3 @@ def _build_key_hint(container: Json, missing_key: str = "") -> str:
     if isinstance(container, list):
         return f"use a list index from 0 to {len(container) - 1}" if container else "the list is empty"
     return "the parent is not a mapping or a list"
-
-
-def _describe_overridden_keys(overrides: Document) -> str:
-    if not overrides:
-        return f"nothing is overridden at this level; {LIST_OVERRIDES_HINT}"
-    return f"overridden keys: {', '.join(sorted(overrides))}"
-
-
-def _describe_overridden_leaves(block: Json, base_block: Json, top_key: str) -> str:
-    leaves = [format_key((top_key, *leaf)) for leaf in find_changed_paths(base_block, block)]
-    return f"overridden keys: {', '.join(leaves[:_MAX_KEYS_IN_HINT])}"

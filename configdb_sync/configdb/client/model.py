@@ -9,7 +9,14 @@ from typing import Annotated, NamedTuple
 
 import msgspec
 
-from configdb_sync.basics.common.jsonvalues import Json, describe_type, find_changed_paths
+from configdb_sync.basics.common.jsonvalues import (
+    ABSENT,
+    Json,
+    JsonOrAbsent,
+    describe_type,
+    find_changed_paths,
+    is_json_equal,
+)
 from configdb_sync.basics.common.names import LevelPath, format_extra_component_name, format_level_path
 from configdb_sync.basics.hiera.keys import KeyPath
 
@@ -202,6 +209,12 @@ class DocumentEdit:
     def changed_keys(self) -> list[KeyPath]:
         """The full paths of the changed keys, such as ``rabbit.user`` rather than just ``rabbit``."""
         return list(find_changed_paths(self.before, self.after))
+
+    @property
+    def changed_blocks(self) -> dict[str, JsonOrAbsent]:
+        """The new value of each top-level key that changes."""
+        blocks = {key: self.after.get(key, ABSENT) for key in {**self.before, **self.after}}
+        return {key: block for key, block in blocks.items() if not is_json_equal(block, self.before.get(key, ABSENT))}
 
 
 def parse_document(body: Json) -> dict[str, Json]:

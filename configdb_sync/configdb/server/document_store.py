@@ -213,9 +213,7 @@ def write_document(
         location, row = lock_document(connection, environment_id, path)
     current = StoredDocument(row.version, row.digest, row.version_id)
     if not preconditions.are_met(current.digest, exists=current.version > 0):
-        raise StaleETagError(
-            f"the stored {kind} do not satisfy the If-Match or If-None-Match header", etag=current.digest
-        )
+        raise build_precondition_error(kind, current.digest)
     content = transform(current)
     if current.version > 0 and content.digest == current.digest:
         return current
@@ -238,6 +236,11 @@ def write_document(
     elif new_version > request.limits.max_versions and new_version % _PRUNE_INTERVAL == 0:
         _prune_versions(connection, row.id, kind, new_version - request.limits.max_versions)
     return StoredDocument(new_version, content.digest, version_id)
+
+
+def build_precondition_error(kind: Kind, digest: str) -> StaleETagError:
+    """Return the error for a conditional write to a document that has this digest."""
+    return StaleETagError(f"the stored {kind} do not satisfy the If-Match or If-None-Match header", etag=digest)
 
 
 @functools.cache

@@ -2,14 +2,14 @@
 
 import functools
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import Any
 
 from sqlalchemy import Connection, Select, select, union_all
 
 from configdb_sync.basics.common.clock import from_microseconds
-from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.jsonvalues import Document, Json, hash_document
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.configdb.client import level_merge
 from configdb_sync.configdb.client.model import DocumentVersion, Etags
@@ -31,6 +31,7 @@ from configdb_sync.configdb.server.document_store import (
     StoredDocument,
     build_chain_parameters,
     build_level_conditions,
+    build_precondition_error,
     compute_effective_digest,
     list_nonempty_documents,
     merge_digests,
@@ -52,15 +53,9 @@ from configdb_sync.configdb.server.messages import (
     no_content_response,
     not_modified_response,
 )
-from configdb_sync.configdb.server.rendered_blocks import (
-    check_revertible,
-    hides_rendered_blocks,
-    release_blocks,
-    split_content,
-)
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.requests import is_conditional
-from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
+from configdb_sync.infrastructure.web.responses import ApiResponse, json_response, report_warnings
 
 _DOCUMENTS = schema.documents
 _VERSIONS = schema.versions
@@ -77,6 +72,12 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
         raise DataConflictError("the parameter 'show_lookup' is only valid with 'values?effective'")
     if "version" in args and is_effective:
         raise DataConflictError("effective values have no versions; omit the parameter 'version' or 'effective'")
+    if request.synced is not None and "version" not in args:
+        content = build_content(request.synced.read())
+        version = request.query(lambda connection: read_document_row(connection, environment_id, path)).version
+        return _build_304_if_unchanged(request, content.digest) or _render_content(
+            request, content, content.digest, version or 0
+        )
 
     def build_response(connection: Connection) -> ApiResponse:
         if is_effective:
@@ -89,8 +90,7 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
             document = StoredDocument() if row.id is None else StoredDocument(row.version, row.digest, row.version_id)
         if (not_modified := _build_304_if_unchanged(request, document.digest)) is not None:
             return not_modified
-        content, _ = split_content(request, connection, environment_id, path, read_content(connection, document))
-        return _render_content(request, content, document.digest, document.version)
+        return _render_content(request, read_content(connection, document), document.digest, document.version)
 
     return request.query(build_response)
 
@@ -109,20 +109,19 @@ def run_key_operation(request: ConfigDBRequest, environment_id: int, path: Docum
 
     def read_current(connection: Connection) -> DocumentContent:
         pair = read_pair(connection, locate_document(connection, environment_id, path))
-        content, _ = split_content(
-            request, connection, environment_id, path, read_content(connection, pair.get(path.kind))
-        )
-        return content
+        return read_content(connection, pair.get(path.kind))
 
     if operation == "get":
-        return json_response(get_keys(request.query(read_current).to_json(), key_paths))
+        document = request.query(read_current).to_json() if request.synced is None else request.synced.read()
+        return json_response(get_keys(document, key_paths))
 
     def apply_operation(read_stored: Callable[[], DocumentContent]) -> DocumentContent:
         document = KEY_OPERATIONS[operation](read_stored().to_json(), key_paths)
         serialize_within_limits(document, request.limits.max_body_bytes)  # enforces the limits
         return build_content(document)
 
-    return _update_document(request, environment_id, path, apply_operation)
+    named = [tuple(map(str, items[:-1])) for items in key_paths if operation == "set" and items[1:]]
+    return _update_document(request, environment_id, path, apply_operation, named)
 
 
 def _update_document(
@@ -130,22 +129,30 @@ def _update_document(
     environment_id: int,
     path: DocumentPath,
     transform: Callable[[Callable[[], DocumentContent]], DocumentContent],
+    named: Collection[tuple[str, ...]] = (),
+    *,
+    comment: str | None = None,
 ) -> ApiResponse:
     """Replace a document with the result of ``transform``, and return a 204 with its new ETag and version.
 
     ``transform`` receives a function that loads the stored content. The content is loaded on demand because a plain PUT
-    of values does not need it.
+    of values does not need it. See ``SyncedDocument.write`` for ``named``. ``comment`` is the default comment.
     """
     preconditions, authorship = request.read_preconditions(), request.read_authorship()
+    authorship = replace(authorship, comment=authorship.comment or comment)
 
-    def build_new_content(connection: Connection, current: StoredDocument) -> DocumentContent:
-        if not hides_rendered_blocks(request, path):
-            return transform(lambda: read_content(connection, current))
-        raw, rendered = split_content(request, connection, environment_id, path, read_content(connection, current))
-        new_members = transform(lambda: raw).members
-        if replaced_keys := new_members.keys() & rendered.members.keys():
-            release_blocks(request, connection, environment_id, path, replaced_keys)
-        return DocumentContent({**rendered.members, **new_members})
+    def check(document: Document) -> None:
+        if not preconditions.are_met(digest := hash_document(document), exists=bool(document)):
+            raise build_precondition_error(path.kind, digest)
+
+    if request.synced is not None:
+        document, warnings = request.synced.write(
+            authorship, check, lambda old: transform(lambda: build_content(old)).to_json(), named
+        )
+        row = request.query(lambda connection: read_document_row(connection, environment_id, path))
+        response = no_content_response(hash_document(document), row.version or 0)
+        report_warnings(response, environment_id, warnings)
+        return response
 
     def write(connection: Connection) -> StoredDocument:
         return write_document(
@@ -155,11 +162,11 @@ def _update_document(
             path,
             preconditions=preconditions,
             authorship=authorship,
-            transform=functools.partial(build_new_content, connection),
+            transform=lambda current: transform(lambda: read_content(connection, current)),
         )
 
-    document = run_document_transaction(request.database, environment_id, write)
-    return no_content_response(document.digest, document.version)
+    stored = run_document_transaction(request.database, environment_id, write)
+    return no_content_response(stored.digest, stored.version)
 
 
 def _render_content(
@@ -242,26 +249,15 @@ def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentP
 
 def revert_document(request: ConfigDBRequest, environment_id: int, path: DocumentPath, version: str) -> ApiResponse:
     """Store the content of an older version as a new version."""
-    preconditions, authorship = request.read_preconditions(), request.read_authorship()
 
-    def revert(connection: Connection) -> StoredDocument:
+    def read_version(connection: Connection) -> DocumentContent:
         location = locate_document(connection, environment_id, path)
-        check_revertible(request, connection, environment_id, path)
-        old_document = _fetch_version(connection, location, path.kind, version, request.limits)
-        content = read_content(connection, old_document)
-        comment = authorship.comment or f"revert to version {old_document.version}"
-        return write_document(
-            request,
-            connection,
-            environment_id,
-            path,
-            preconditions=preconditions,
-            authorship=replace(authorship, comment=comment),
-            transform=lambda _: content,
-        )
+        return read_content(connection, _fetch_version(connection, location, path.kind, version, request.limits))
 
-    document = run_document_transaction(request.database, environment_id, revert)
-    return no_content_response(document.digest, document.version)
+    content = request.query(read_version)
+    return _update_document(
+        request, environment_id, path, lambda _: content, comment=f"revert to version {int(version)}"
+    )
 
 
 def _fetch_version(

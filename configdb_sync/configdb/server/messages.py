@@ -5,6 +5,7 @@ import hashlib
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from datetime import datetime
+from typing import Protocol
 from urllib.parse import unquote_to_bytes
 
 import msgspec
@@ -14,7 +15,7 @@ from werkzeug.wrappers import Request
 
 from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.clock import to_microseconds
-from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.jsonvalues import Document, Json
 from configdb_sync.basics.common.names import RENDERED_HEADER
 from configdb_sync.basics.common.package import __version__
 from configdb_sync.configdb.server.api_types import ErrorResponse
@@ -72,6 +73,25 @@ class Authorship:
     is_new_run: bool = False
 
 
+class SyncedDocument(Protocol):
+    """A document of a synced environment, whose overrides are rules. The methods may raise ``RequestError``."""
+
+    def read(self) -> dict[str, Json]:
+        """Return the document as it was written, without the blocks that were rendered into it."""
+
+    def write(
+        self,
+        authorship: Authorship,
+        check: Callable[[Document], None],
+        update: Callable[[Document], dict[str, Json]],
+        named: Collection[tuple[str, ...]],
+    ) -> tuple[Document, list[str]]:
+        """Check and update the document, as the ``config`` commands do. Return the new document and any warnings.
+
+        ``named`` has the keys that the request sets explicitly.
+        """
+
+
 @dataclass(frozen=True)
 class ConfigDBRequest:
     """An authorized request, together with the server resources that its handler may need."""
@@ -89,6 +109,8 @@ class ConfigDBRequest:
     """An open connection for ``query`` to reuse. If None, each query opens a new database snapshot."""
     default_run: str | None = None
     """The run ID to record if the client sends none."""
+    synced: SyncedDocument | None = None
+    """The document that a third-party client reads or writes instead of the stored one."""
 
     @property
     def environ(self) -> Environ:

@@ -1,11 +1,10 @@
 """Resolve node names and apply rules for third-party requests, as the configdb-sync commands do.
 
-The server has no knowledge of nodes or rules, so it delegates node lookup and override rendering to ``SyncHooks``. An
+The server has no knowledge of nodes or rules, so it delegates node lookup and writes to ``SyncHooks``. An
 environment that has never been synced behaves as it does in tuning-box.
 """
 
 from collections.abc import Mapping
-from contextlib import AbstractContextManager
 from dataclasses import replace
 from typing import Any, Protocol
 
@@ -22,7 +21,9 @@ from configdb_sync.configdb.server.document_store import (
     build_level_conditions,
     is_bookkeeping_document,
 )
-from configdb_sync.configdb.server.messages import Authorship, ConfigDBRequest
+from configdb_sync.configdb.server.documents import revert_document
+from configdb_sync.configdb.server.errors import DataConflictError
+from configdb_sync.configdb.server.messages import ConfigDBRequest, SyncedDocument
 from configdb_sync.configdb.server.routes import ConfigDBRoute
 from configdb_sync.infrastructure.policy.rules import ConfigDBRule
 from configdb_sync.infrastructure.web.responses import report_warnings
@@ -47,21 +48,14 @@ It looks for the internal bookkeeping documents that a sync writes at the root l
 class SyncHooks(Protocol):
     """The node and rule operations that higher layers provide to the server.
 
-    ``resolve_levels`` and ``track_write`` raise ``RequestError`` to reject a request.
+    ``resolve_levels`` raises ``RequestError`` to reject a request.
     """
 
     def resolve_levels(self, environment_id: int, levels: LevelPath) -> LevelPath:
         """Identify the node that ``levels`` refers to, and return the levels where its documents are stored."""
 
-    def track_write(
-        self, location: DocumentLocation, kind: Kind, authorship: Authorship
-    ) -> AbstractContextManager[list[str]]:
-        """Return a context manager to wrap around a document write.
-
-        On exit, the context manager records the change in the history and renders the affected overrides. Use it as
-        ``with hooks.track_write(...) as warnings``. After the block, ``warnings`` lists the warnings to send to the
-        client.
-        """
+    def open_document(self, location: DocumentLocation, kind: Kind) -> SyncedDocument:
+        """Return a document as third-party clients see it."""
 
     def find_structure_problem(self, environment_id: int) -> str | None:
         """Return a warning if a synced environment's levels or components would break the next sync."""
@@ -72,8 +66,8 @@ def call_handler(
 ) -> Response:
     """Call a route's handler with ``arguments``.
 
-    For a third-party request to a synced environment, ``hooks`` resolves the node name in the URL and records any
-    document write in the history. A change to the levels or components that breaks the next sync gets a warning.
+    For a third-party request to a synced environment, ``hooks`` resolves the node name in the URL and turns a
+    write into a change of the rules. A change to the levels or components that breaks the next sync gets a warning.
     """
     if route.rule is ConfigDBRule.CHANGE_STRUCTURE and not request.is_own_client:
         return _change_structure(hooks, request, route, arguments)
@@ -90,10 +84,12 @@ def _call_with_resolved_levels(
         return route.handler(request, **arguments)
     environment_id = arguments["environment_id"]
     level = levels[-1] if levels else ROOT
+    # Below the root, a stored overrides document may have rendered blocks instead of those that were written.
+    is_rendered = path is not None and path.kind == "overrides" and bool(levels)
 
     def read_unless_renamed(connection: sa.Connection) -> Response | None:
         synced_levels = _find_synced_levels(connection, environment_id, level)
-        if ROOT in synced_levels and level not in synced_levels:
+        if ROOT in synced_levels and (is_rendered or level not in synced_levels):
             return None
         return route.handler(replace(request, snapshot=connection), **arguments)
 
@@ -111,15 +107,16 @@ def _call_with_resolved_levels(
         return route.handler(request, environment_id, levels)
     path = replace(path, levels=levels)
     arguments = {**arguments, "path": path}
-    if is_write:
+    if is_write or is_rendered:
         location = request.query(lambda connection: locate_document(connection, environment_id, path))
         if not request.query(lambda connection: is_bookkeeping_document(connection, location)):
+            if is_rendered and route.handler is revert_document:
+                raise DataConflictError(
+                    "cannot revert these overrides, because their versions include values from Fuel and from rules;"
+                    " PUT the keys that you need, or use `configdb-sync history undo`"
+                )
             # The shared run ID shows that the write and its rendering are one change, which has updated the status.
-            request = replace(request, default_run=generate_run_id())
-            with hooks.track_write(location, path.kind, request.read_authorship()) as warnings:
-                response = route.handler(request, **arguments)
-            report_warnings(response, environment_id, warnings)
-            return response
+            request = replace(request, default_run=generate_run_id(), synced=hooks.open_document(location, path.kind))
     return route.handler(request, **arguments)
 
 

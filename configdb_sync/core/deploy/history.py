@@ -5,14 +5,12 @@ The *rollout history* consists of the rollout journal, the holds, the failed val
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
-from functools import cache
 
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.overrides.editor import HoldRequest
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.node_list import READY, is_undeployed
+from configdb_sync.fuel.nailgun.node_list import is_undeployed
 
 
 @dataclass(frozen=True)
@@ -43,13 +41,3 @@ class RolloutHistory:
         self.change_holds(
             HoldRequest(lambda editor: editor.forget(reinstalled_ids, has_deployed_nodes=bool(deployed_ids)))
         )
-
-    def confirm_deployed(self, nodes: Sequence[NailgunNode], health: HealthMonitor) -> None:
-        """Close the failures and unfinished batches of healthy nodes on which Fuel has since deployed the change.
-
-        Refresh the deployment tracker and recheck the recorded outages first.
-        """
-        ready_ids = {node.uid for node in nodes if node.status == READY and node.online}
-        healthy_ids = ready_ids - self.tracker.list_unchecked().keys() - self.journal.load().node_ids
-        has_recovered = cache(health.passes_probes)
-        self.change_holds(HoldRequest(lambda editor: editor.confirm(healthy_ids, has_recovered)))

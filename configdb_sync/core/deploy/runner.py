@@ -164,7 +164,6 @@ def _finish_earlier_rollout(rollout: Rollout) -> None:
         rollout.health.recheck_outages(rollout.transactions.journal, is_online)
     _check_unverified_changes(rollout)
     rollout.target.refresh()
-    history.confirm_deployed(nodes, rollout.health)
 
 
 def _check_unverified_changes(rollout: Rollout) -> None:
@@ -418,15 +417,12 @@ def _list_blind_spots(rollout: Rollout) -> Iterator[str]:
 def _describe_revert(rollout: Rollout, entry: JournalEntry) -> str:
     """Return instructions for reverting the values that the rollout started to deploy, on all planned nodes."""
     report = rollout.report
-    unstoppable = [failure.unstoppable for failure in report.failures if failure.unstoppable]
-    raw_keys = {(address.key,) for address in unstoppable}
     causes: list[Change] = []
     with suppress(ConfigDBSyncError):  # If ConfigDB is unavailable, give less specific instructions.
-        suspects = [(node_id, key) for node_id, key in _list_suspect_keys(rollout) if key not in raw_keys]
-        causes = rollout.target.find_causes(suspects)
+        causes = rollout.target.find_causes(_list_suspect_keys(rollout))
     is_rolled_back = bool(report.rolled_back_ids) and not (entry.node_ids or report.undeployed or report.deployed_ids)
     arguments = None if is_rolled_back else list(_iter_revert_arguments(rollout, entry))
-    return format_revert_instructions(causes, arguments, unstoppable)
+    return format_revert_instructions(causes, arguments)
 
 
 def _list_suspect_keys(rollout: Rollout) -> list[tuple[str, KeyPath]]:

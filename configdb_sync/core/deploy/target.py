@@ -14,9 +14,9 @@ from configdb_sync.core.deploy.prepare.edited_files import ManualEditFinder
 from configdb_sync.core.deploy.prepare.option_preflight import PlanOptionCheck
 from configdb_sync.core.deploy.prepare.service_starts import add_health_warnings
 from configdb_sync.core.deploy.show.revert_instructions import find_causes
-from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.holds import HoldSummary
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import BusError
 

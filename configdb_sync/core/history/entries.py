@@ -39,7 +39,7 @@ class ChangeEntry:
         def mask(rules: Iterable[Rule]) -> tuple[Rule, ...]:
             return tuple(replace(rule.mask(masker), key=masker.mask_path(rule.key)) for rule in rules)
 
-        shown = change.without_takeovers()
+        shown = change.shown
         blocks = tuple(_mask_block(block, masker) for block in shown.blocks)
         shown = replace(shown, added=mask(shown.added), removed=mask(shown.removed), blocks=blocks)
         if isinstance(shown, ArchivedChange):
@@ -86,7 +86,7 @@ class RunDetails:
 
 @dataclass(frozen=True)
 class ChangeDetails(ChangeEntry):
-    """A history entry for a change, with a diff of any values or raw overrides that it wrote directly.
+    """A history entry for a change, with a diff of any values that it wrote directly.
 
     ``differences`` maps each changed block to its masked differences, or to None if the required document versions are
     no longer stored.

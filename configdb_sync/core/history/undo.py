@@ -10,7 +10,6 @@ from configdb_sync.configdb.client.changes import iter_version_contents
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.keys import replace_value
-from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.history_entries import (
     FAILURE_ACTION,
@@ -22,7 +21,9 @@ from configdb_sync.core.overrides.model.history_entries import (
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
-from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEdit, RawEditor, RawResult
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEdit, RawEditor
+from configdb_sync.core.overrides.plan.request import ChangeRequest
+from configdb_sync.core.overrides.report.results import RawResult
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import SettingsError
 
@@ -178,7 +179,7 @@ def _reverse_rules(change: Change, rule_set: RuleSet) -> list[Rule]:
 
 
 def _build_undo_edits(documents: RawDocuments, rule_set: RuleSet, change: Change) -> list[RawEdit]:
-    """Return the edits that restore the raw blocks that ``change`` replaced."""
+    """Return the edits that restore the blocks that ``change`` replaced."""
     edits = []
     for (address, kind), blocks in group_blocks_by_document(documents, change.blocks).items():
         original_values = find_blocks_by_digest(
@@ -192,7 +193,7 @@ def _build_undo_edits(documents: RawDocuments, rule_set: RuleSet, change: Change
                     " document, and tuning-box keeps none",
                 )
         update = partial(_restore_blocks, blocks, original_values, partial(_build_conflict_error, rule_set, change))
-        edits.append(RawEdit(address, kind, update, tuple(original_values)))
+        edits.append(RawEdit(address, kind, update))
     return edits
 
 

@@ -4,30 +4,30 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from functools import cached_property, partial
+from functools import cached_property
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import LayerBuilder
-from configdb_sync.configdb.client.model import OVERRIDES
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory, Node
-from configdb_sync.core.overrides.model.history_entries import BlockID
+from configdb_sync.core.overrides.adoption import Adoption, plan_adoption
 from configdb_sync.core.overrides.model.holds import HoldSummary
-from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
-from configdb_sync.core.overrides.render.node_data import Documents, NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, is_for_missing_service, render
-from configdb_sync.core.overrides.report.effects import compute_removal_states, compute_state
+from configdb_sync.core.overrides.report.effects import combine_states, compute_removal_states, compute_state
 from configdb_sync.core.overrides.report.results import OverrideStatus, RemovedOverride
 from configdb_sync.core.overrides.store.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides
 from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_digests
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
-from configdb_sync.core.overrides.validate.literal_keys import describe_literal_keys
 
 
 @dataclass(frozen=True)
@@ -137,10 +137,7 @@ class OverrideView:
         return {node.id: first_nodes.setdefault(find_group(node), node) for node in nodes}
 
     def list_overrides(
-        self,
-        nodes: Sequence[Node] | None = None,
-        *,
-        include_removed: bool = False,
+        self, nodes: Sequence[Node] | None = None, *, include_removed: bool = False, adopted: RuleSet | None = None
     ) -> list[OverrideStatus]:
         """Return the status of each rule, followed by the status of each raw override.
 
@@ -148,64 +145,62 @@ class OverrideView:
             nodes: If given, list only the overrides that apply to these nodes.
             include_removed: Also list overrides that have been removed, but whose values are still in use on a node.
                 They come last.
+            adopted: The rules with the outside edits, if there are any.
         """
-        rule_set = self.storage.read_rules()
+        rule_set = adopted or self.storage.read_rules()
         masker = self.storage.load_masker(self.base_masker, rule_set)
-        node_states: dict[Rule | RawAddress, dict[str, NodeState]] = defaultdict(dict)
-        raw_overrides: dict[RawAddress, RawOverride] = {}
+        node_states: dict[Rule, dict[str, NodeState]] = defaultdict(dict)
         removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
         inapplicable_rules: set[Rule] = set()
 
+        # A raw override that reaches no node is not seen below, but the operator must be able to find it.
+        vacant_paths = [(), *self.inventory.vacant_levels] if nodes is None and not adopted else []
+        has_edits = any(self.storage.iter_raw_documents(rule_set, self.inventory, vacant_paths))
         # States are computed node by node, to save memory, but are listed override by override.
         representatives = self.choose_representatives(self.inventory.nodes if nodes is None else nodes, rule_set)
         for data in self.read_nodes(node for node_id, node in representatives.items() if node.id == node_id):
             check_rules_exist(rule_set, data.ledger)
+            if has_edits := has_edits or (not adopted and any(data.iter_outside_edits(rule_set))):
+                break
             rendering = render(data, rule_set, self.now)
-            if rule_set.rules or data.raw:
+            if rule_set.rules:
                 # An override with a harmless name may repeat one of the node's passwords.
                 masker = masker.with_secrets_in([*data.values.values(), *rendering.effective.values()])
-            inapplicable_rules.update(rule for rule in rule_set.rules if is_for_missing_service(data, rule))
+            inapplicable_rules.update(rule for rule in rule_set.leaves if is_for_missing_service(data, rule))
             for rule in rendering.rules:
                 node_states[rule] |= self._compute_node_state(rendering, rule)
-            for override in data.raw:
-                raw_overrides[override.address] = replace(override, hidden_by=None)
-                node_states[override.address] |= self._compute_node_state(rendering, override)
             if include_removed and data.node.id not in self._missing_ids:
                 for key, state in compute_removal_states(rendering, self._deployments.get(data.node.id, ())).items():
                     removed_states[key][data.node.id] = state
+        if has_edits:
+            return self.list_overrides(nodes, include_removed=include_removed, adopted=self.adopt(rule_set).rule_set)
 
-        if nodes is None:
-            # A raw override that reaches no node was not seen above, but the operator must be able to find it.
-            for levels in ((), *self.inventory.vacant_levels):
-                raw_overrides |= {override.address: override for override in self.storage.read_raw_overrides(levels)}
-            rules = list(rule_set.rules)
-        else:
+        rules = sorted((shown for rule in rule_set.rules for shown in rule.shown), key=lambda rule: rule.scope.is_level)
+        if nodes is not None:
             # Omit options for services that are not on the selected nodes. They would look like ineffective rules.
             unrelated = {rule for rule in inapplicable_rules if not node_states[rule] and rule.scope.kind != "node"}
-            rules = [rule for rule in rule_set.rules if rule not in unrelated and any(map(rule.scope.matches, nodes))]
+            rules = [
+                rule for rule in rules if not unrelated.issuperset(rule.leaves) and any(map(rule.scope.matches, nodes))
+            ]
 
-        share = partial(_share_states, representatives)
-        statuses = [self._build_status(rule, share(node_states[rule]), masker) for rule in rules]
-        last_changes = self.storage.find_last_changes(
-            rule_set, {_get_block_id(address): override.value for address, override in raw_overrides.items()}
+        statuses = [self._build_status(rule, node_states, masker) for rule in rules]
+        statuses += (
+            OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())
         )
-        for address, override in raw_overrides.items():
-            value = masker.mask((address.key,), override.value)
-            warnings = tuple(describe_literal_keys({address.key: override.value}))
-            change = last_changes.get(_get_block_id(address))
-            statuses.append(
-                OverrideStatus(override, value, share(node_states[address]), warnings=warnings, last_change=change)
-            )
-        for key, states in sorted(removed_states.items()):
-            statuses.append(OverrideStatus(RemovedOverride(key), ABSENT, share(states)))
-        return statuses
+        return [replace(status, nodes=_share_states(representatives, status.nodes)) for status in statuses]
+
+    def adopt(self, rule_set: RuleSet, paths: Iterable[LevelPath] | None = None) -> Adoption:
+        """Return the rules with the outside edits at these levels, or at all levels. Nothing is stored."""
+        return plan_adoption(self.storage, self.inventory, rule_set, self.now, paths)
 
     def list_key_states(
         self, skipped_ids: Collection[str] = (), on_rendering: Callable[[Rendering], None] = lambda _: None
     ) -> list[KeyState]:
         """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids``."""
-        rule_set = self.storage.read_rules()
         nodes = [node for node in self.inventory.nodes if node.id not in skipped_ids]
+        rule_set = (
+            self.adopt(self.storage.read_rules(), [node.levels for node in nodes]).rule_set if nodes else NO_RULES
+        )
         nodes = self._select_overridden_nodes(nodes, rule_set)
         states: list[KeyState] = []
         for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids):
@@ -221,15 +216,12 @@ class OverrideView:
 
     def _select_overridden_nodes(self, nodes: list[Node], rule_set: RuleSet) -> list[Node]:
         """Return the nodes that may have current or removed overrides, to avoid the slow read of all other nodes."""
-        outer_levels = {node.levels[:depth] for node in nodes for depth in range(len(node.levels))}
-        if any(map(self.storage.read_raw_overrides, outer_levels)):
-            return nodes
 
         def is_overridden(node: Node) -> bool:
             if node.id in self._deployments or any(rule.scope.matches(node) for rule in rule_set.rules):
                 return True
             # This comes last because it costs requests to ConfigDB.
-            return self.storage.has_overrides(node.levels)
+            return self.storage.read_ledger(node.levels) != Ledger()
 
         return list(filter(is_overridden, nodes))
 
@@ -244,32 +236,27 @@ class OverrideView:
                     break
         return rule_set
 
-    def _compute_node_state(self, rendering: Rendering, override: Rule | RawOverride) -> dict[str, NodeState]:
-        """Return ``{node ID: state}`` for an override, or an empty dict if it no longer applies to the node."""
+    def _compute_node_state(self, rendering: Rendering, rule: Rule) -> dict[str, NodeState]:
+        """Return ``{node ID: state}`` for one of a rendering's rules, or an empty dict if the node has been removed."""
         node = rendering.data.node
-        is_node_specific = (
-            override.scope.kind == "node" if isinstance(override, Rule) else override.address.levels == node.levels
-        )
-        if node.id in self.inventory.removed_ids and not is_node_specific:
+        if node.id in self.inventory.removed_ids and rule.scope.kind not in {"node", "node-level"}:
             return {}
-        if (
-            isinstance(override, RawOverride)
-            and not is_node_specific
-            and is_for_missing_service(rendering.data, override)
-        ):
-            return {}
-        state = compute_state(rendering, override, self._missing_ids, self._get_tracked(node).listed_keys)
+        state = compute_state(rendering, rule, self._missing_ids, self._get_tracked(node).listed_keys)
         # A rule with the same value as a manual edit is still needed, because Fuel's next deployment undoes the edit.
-        if state.equals_fuel and any(is_overlapping(key, override.key) for key in self.load_edited_keys(node.id)):
+        if state.equals_fuel and any(is_overlapping(key, rule.key) for key in self.load_edited_keys(node.id)):
             state = replace(state, equals_fuel=False)
         return {node.id: state}
 
-    def _build_status(self, rule: Rule, states_by_node_id: dict[str, NodeState], masker: Masker) -> OverrideStatus:
-        return OverrideStatus(rule, masker.mask(rule.key, rule.target), states_by_node_id, rule.is_expired(self.now))
-
-
-def _get_block_id(address: RawAddress) -> BlockID:
-    return address.data_source, address.levels, OVERRIDES, address.key
+    def _build_status(
+        self, rule: Rule, states: Mapping[Rule, Mapping[str, NodeState]], masker: Masker
+    ) -> OverrideStatus:
+        """Return the status of a rule, given the states of all leaves by node ID."""
+        nodes, *others = (states.get(leaf, {}) for leaf in rule.leaves)
+        if others:
+            leaves = [nodes, *others]
+            node_ids = sorted({node_id for leaf in leaves for node_id in leaf}, key=natural_sort_key)
+            nodes = {name: combine_states([leaf[name] for leaf in leaves if name in leaf]) for name in node_ids}
+        return OverrideStatus(rule, masker.mask(rule.key, rule.target), nodes, rule.is_expired(self.now))
 
 
 def _share_states(representatives: Mapping[str, Node], states: Mapping[str, NodeState]) -> dict[str, NodeState]:

@@ -311,9 +311,10 @@ def _explain_changes(
         return {}  # With `show_secrets`, a lookup does not otherwise need the rules.
     changes = storage.find_last_changes(rule_set, blocks)
     for block_id, block in blocks.items():
-        _, levels, kind, _ = block_id
+        source, levels, kind, _ = block_id
         if block_id not in changes and (levels, kind) == (node.levels, OVERRIDES):
-            rule = _find_applied_rule(rule_set.rules, node, path, block)
+            rules = (rule for rule in rule_set.leaves if rule.data_source in {None, source})
+            rule = _find_applied_rule(rules, node, path, block)
             if rule and (change := next((item for item in storage.iter_changes(rule_set) if item.affects(rule)), None)):
                 changes[block_id] = replace(change, reason=change.reason or rule.reason)
     return {

@@ -143,7 +143,7 @@ def _decide_documents(
 def _build_masker(node: OpenNode, documents: Collection[NodeValues], rendering: Rendering | None) -> Masker:
     """Return a masker that hides the secrets found in any version of the node's documents."""
     masker = node.context.rules.masker
-    rules = [*node.context.rules.rule_set.rules, *node.context.rules.rule_set.former_rules]
+    rules = [*node.context.rules.rule_set.leaves, *node.context.rules.rule_set.former_rules]
     for node_values in documents:
         for key in (*node_values.source.unrecorded_keys, *node_values.source.ambiguous_leaves):
             # The key may have been marked as sensitive by a rule that was lost along with the sync record.

@@ -6,13 +6,14 @@ read sequentially and processed in parallel. Only a few nodes are in memory at a
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
-from functools import partial
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value, select_nodes
@@ -22,8 +23,12 @@ from configdb_sync.core.inventory.storage import (
     load_inventory,
     read_remembered_data_sources,
 )
+from configdb_sync.core.overrides.adoption import Adoption, plan_adoption
+from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.ledger import KeyDigest
-from configdb_sync.core.overrides.plan.hold_editor import may_need_update
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.plan.hold_editor import HoldEditor, may_need_update
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.report.warnings import OverrideWarning
 from configdb_sync.core.overrides.tracking.observations import KeyTracker
 from configdb_sync.core.overrides.tracking.pending import digest_files
@@ -105,8 +110,7 @@ class Run(RunInputs):
         deadline: The time limit, or None for no limit.
         can_forget_nodes: Whether removed nodes can be detected reliably. If so, hints may suggest ``node forget``.
         tracker: Tracks the deployment state of the overrides that the sync writes.
-        update_holds: Calls ``HoldEditor.update`` under the sync's lock. Its argument is a
-            ``WriteAccess.check_writable``.
+        open_editor: Opens the editor under the sync's lock, given the keyword argument ``check_writable``.
     """
 
     run_id: str
@@ -120,7 +124,7 @@ class Run(RunInputs):
     source: DocumentSource = field(default_factory=FileSource)
     can_forget_nodes: bool = True
     tracker: KeyTracker | None = None
-    update_holds: Callable[[Callable[[str], None]], None] = lambda _check_writable: None
+    open_editor: Callable[..., AbstractContextManager[OverrideEditor]]
 
     @property
     def statuses(self) -> Mapping[str, str] | None:
@@ -222,13 +226,19 @@ class Run(RunInputs):
             # A run may reach its time limit, so the nodes that have waited longest go first.
             with self.optional_steps.guard(Step.HISTORY):
                 node_ids = self.journal.sort_by_last_sync(node_ids)
-        context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes)
+        context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes, is_plan=False)
+        storage, rules = context.remote.overrides, context.rules
+        # Converted raw overrides must be stored before their blocks are replaced.
+        if rules.rule_set.unfinished or rules.is_converted:
+            with self.open_editor(check_writable=context.remote.check_owner_active) as editor:
+                editor.finish()
+            rules.reload(storage)
         with self.optional_steps.attempt(Step.ROLLOUTS):
-            storage, rules = context.remote.overrides, context.rules
             # The rollout has just done this, and repeating it for each batch would read all nodes every time.
             is_batch = self.options.is_narrowed and rules.rule_set.rollout_values
-            if not is_batch and may_need_update(rules.rule_set, partial(storage.read_raw_overrides, ()), rules.now):
-                self.update_holds(context.remote.check_owner_active)
+            if not is_batch and may_need_update(rules.rule_set, rules.now):
+                with self.open_editor(check_writable=context.remote.check_owner_active) as editor:
+                    editor.change_holds(HoldRequest(HoldEditor.update))
                 rules.reload(storage)
         if self.journal is not None:
             with self.optional_steps.guard(Step.HISTORY):
@@ -338,7 +348,7 @@ class Run(RunInputs):
             progress.stop(error)
 
     def _create_context_and_select_nodes(
-        self, node_ids: list[str], approved_changes: frozenset[UnsafeChange] = frozenset()
+        self, node_ids: list[str], approved_changes: frozenset[UnsafeChange] = frozenset(), *, is_plan: bool = True
     ) -> tuple[RunContext, list[str]]:
         """Load the environment. Return the run's context and the selected ``node_ids`` in their original order."""
         options = self.options
@@ -354,11 +364,20 @@ class Run(RunInputs):
         self.listener.on_start(len(node_ids))
         records = RecordStore(self.database, self.nodes.location, options.environment, self.run_id)
         options = options.with_remembered_data_sources(read_remembered_data_sources(remote.root_bookkeeping))
+        now = self.clock.now()
+
+        def adopt(rule_set: RuleSet, paths: Sequence[LevelPath] | None) -> Adoption:
+            if is_plan:
+                return plan_adoption(remote.overrides, self._load_inventory(), rule_set, now, paths)
+            remote.create_missing(())
+            with self.open_editor(check_writable=remote.check_owner_active) as editor:
+                return editor.store_adoption(paths)
+
         context = RunContext(
             run=replace(self, options=options),
             remote=remote,
             records=records,
-            rules=RunRules(remote.overrides, self.masker, remote.root_bookkeeping, self.clock.now()),
+            rules=RunRules(remote.overrides, self.masker, remote.root_bookkeeping, now, adopt),
             deadline=Deadline(self.clock) if self.deadline is None else self.deadline,
             fingerprints=records.load_fingerprints(),
             approved_changes=approved_changes,

@@ -19,8 +19,8 @@ def strip_rendered_blocks(
     ledger. Loading a dump replaces only the documents that are in the dump, so old blocks can remain in other
     documents. They must be removed in two cases:
 
-    - The dump replaces the ledger. The new ledger does not list the old blocks, so syncs would mistake them for raw
-      overrides and never remove them.
+    - The dump replaces the ledger. The new ledger does not list the old blocks, so syncs would adopt them as raw
+      overrides.
     - The dump discards all rules. The blocks would then make every sync fail.
     """
     # A document is identified by its innermost level, ``levels[-1:]``, which is empty for the environment.

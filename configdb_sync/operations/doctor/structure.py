@@ -30,7 +30,7 @@ def check_structure(client: ConfigDBClient, environment_id: int, levels: Levels)
     """
     environment = client.get_environment(environment_id)
     if environment is None:
-        raise _build_loss_error(environment_id, "is missing from this ConfigDB", "all overrides")
+        raise _build_loss_error(environment_id, "is missing from this ConfigDB", ", which removes all overrides")
     capabilities = client.get_capabilities()
     if not (capabilities.supports_updates and capabilities.supports_level_listing):
         return  # On tuning-box 0.1.0, nobody can change an existing environment.
@@ -51,7 +51,7 @@ def check_structure(client: ConfigDBClient, environment_id: int, levels: Levels)
     # Removing a level deletes its documents. A sync uploads them again by itself only if there are no overrides.
     has_lost_nodes = not used_names and list_indexed_ids(bookkeeping)
     if has_lost_nodes and OverrideStorage.open(client, environment_id).read_rules().revision:
-        raise _build_loss_error(environment_id, "has lost its nodes' data in ConfigDB", "the nodes' raw overrides")
+        raise _build_loss_error(environment_id, "has lost its nodes' data in ConfigDB", "")
 
 
 def _read_bookkeeping(client: ConfigDBClient, environment: StoredEnvironment) -> Document:
@@ -103,9 +103,9 @@ def _format_repair(environment_id: int, requests: Sequence[str]) -> str:
     return f"send {' and '.join(requests)} to ConfigDB, and then run `configdb-sync doctor --env {environment_id}`"
 
 
-def _build_loss_error(environment_id: int, problem: str, lost_overrides: str) -> EnvironmentMismatchError:
+def _build_loss_error(environment_id: int, problem: str, effect: str) -> EnvironmentMismatchError:
     return EnvironmentMismatchError(
         f"environment {environment_id} was synced, but {problem}, so deployments fail on nodes that have overrides",
         hint="restore ConfigDB from a backup, or upload the nodes' data again with"
-        f" `configdb-sync sync --env {environment_id} --accept-configdb`, which removes {lost_overrides}",
+        f" `configdb-sync sync --env {environment_id} --accept-configdb`{effect}",
     )

@@ -189,11 +189,6 @@ def group_findings[FindingT: Finding](findings: Iterable[FindingT]) -> list[list
     return sorted(groups.values(), key=lambda group: group[0].kind is FindingKind.PENDING)
 
 
-def can_spread(finding: Finding) -> bool:
-    """Return whether a finding reports a failed value that cannot be held."""
-    return finding.kind is FindingKind.VALUE_FAILED and finding.needs_manual_fix
-
-
 def is_irreversible(finding: Finding) -> bool:
     """Return whether a finding reports a changed file that ``node restore`` cannot restore."""
     return finding.kind is FindingKind.DRIFT and finding.needs_manual_fix
@@ -214,9 +209,7 @@ def list_next_commands(finding: Finding) -> dict[str, str]:
 
 
 def describe_failed_value(finding: Finding) -> str:
-    """Return the text of a ``value-failed`` finding, including whether the value can still spread."""
-    if can_spread(finding):
-        return finding.text
+    """Return the text of a ``value-failed`` finding, with the next step."""
     return f"{finding.text}. The change will not be applied to more nodes; {FAILURE_HINT}"
 
 

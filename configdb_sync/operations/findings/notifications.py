@@ -16,7 +16,6 @@ from configdb_sync.operations.findings.model import (
     ROLLOUT_KINDS,
     Finding,
     FindingKind,
-    can_spread,
     describe_failed_value,
 )
 from configdb_sync.operations.findings.store import FindingStore
@@ -78,9 +77,9 @@ def _format_subjects(findings: Sequence[Finding]) -> str:
     """Format the affected nodes or keys. If there are none, return the text of the first finding."""
     if findings[0].kind is FindingKind.VALUE_FAILED:
         # Include the details, because this may be the only warning that a user sees before pressing Deploy Changes.
-        spreading_first = sorted(findings, key=can_spread, reverse=True)[:_MAX_FAILED_VALUES]
         text = ". ".join(
-            shorten_message(describe_failed_value(entry), _MAX_FAILURE_LENGTH) for entry in spreading_first
+            shorten_message(describe_failed_value(entry), _MAX_FAILURE_LENGTH)
+            for entry in findings[:_MAX_FAILED_VALUES]
         )
         return add_environment(text, findings[0].environment)
     node_ids = list(dict.fromkeys(finding.node for finding in findings if finding.node))

@@ -9,17 +9,14 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
 
-from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.basics.common.names import format_level_path
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.holds import HoldSummary
-from configdb_sync.core.overrides.model.rules import Rule, Scope
-from configdb_sync.core.overrides.render.node_data import RawAddress
+from configdb_sync.core.overrides.model.rules import Rule, Scope, iter_rule_leaves
 from configdb_sync.core.overrides.report.warnings import (
     WarningKind,
-    advise_forgetting,
-    describe_failure,
     describe_unfinished_change,
 )
 from configdb_sync.core.sync.plan import NodePlan, Plan
@@ -39,23 +36,21 @@ _PER_NODE_KINDS = {
 
 
 class _OverrideId(NamedTuple):
-    """Identifies the override in a finding. ``scope`` is a ``Scope`` for a rule, or a raw override's level path."""
+    """Identifies the override in a finding."""
 
     data_source: str | None
-    scope: Scope | LevelPath
+    scope: Scope
     key: KeyPath
 
     @property
     def finding_fields(self) -> tuple[str | None, ...]:
         """The finding's ``data_source``, ``level`` and ``key``. Only the innermost level of a level path is used."""
-        level = str(self.scope) if isinstance(self.scope, Scope) else format_level_path(self.scope[-1:])
+        level = format_level_path(self.scope.levels[-1:]) if self.scope.is_level else str(self.scope)
         return self.data_source, level or None, format_key(self.key) or None
 
     def may_reach(self, node: Node | None) -> bool:
         """Return whether the override may apply to the node. Always true for an unknown node (None)."""
-        if node is None:
-            return True
-        return self.scope.matches(node) if isinstance(self.scope, Scope) else set(self.scope[-1:]) <= set(node.levels)
+        return node is None or self.scope.matches(node)
 
 
 @dataclass(frozen=True)
@@ -63,22 +58,20 @@ class OverrideFindings:
     """Derives the findings about rules and raw overrides from a sync plan.
 
     Attributes:
-        rules: The stored rules.
-        raw: The addresses of the stored raw overrides.
+        rules: The rules, as they are listed.
         nodes: The nodes in the environment's inventory.
         held: The changes that are held on at least one node.
     """
 
     plan: Plan
     rules: Sequence[Rule] = ()
-    raw: Sequence[RawAddress] = ()
     nodes: Sequence[Node] = ()
     held: HoldSummary = field(default_factory=HoldSummary)
 
     def collect(self) -> list[Finding]:
         """Return the findings for ineffective overrides, held changes, and outdated values on the nodes.
 
-        For example, a value is outdated if a raw override preserves an old password that Fuel has since changed.
+        For example, a value is outdated if a rule replaces a list that Fuel has since changed.
         """
         return [
             *self._find_ineffective_overrides(),
@@ -108,8 +101,7 @@ class OverrideFindings:
     @cached_property
     def _unverified_overrides(self) -> set[tuple[str | None, ...]]:
         """The data source, level and key of each override that may apply to an unexamined node."""
-        overrides = [_OverrideId(rule.data_source, rule.scope, rule.key) for rule in self.rules]
-        overrides += [_OverrideId(source, levels, (key,)) for source, levels, key in self.raw]
+        overrides = [_OverrideId(rule.data_source, rule.scope, rule.key) for rule in iter_rule_leaves(self.rules)]
         return {
             override.finding_fields
             for override in overrides
@@ -121,15 +113,16 @@ class OverrideFindings:
         messages_by_override: dict[tuple[FindingKind, _OverrideId], dict[str, str]] = defaultdict(dict)
         for node in self.plan.nodes:
             for warning in node.warnings:
-                if warning.kind in _PER_OVERRIDE_KINDS:
+                if warning.kind in _PER_OVERRIDE_KINDS and warning.scope:
                     override = _OverrideId(warning.data_source, warning.scope, warning.key)
                     messages_by_override[_PER_OVERRIDE_KINDS[warning.kind], override][node.node] = warning.message
         for (kind, override), messages_by_node in messages_by_override.items():
             # A rule must work on every node in its scope. A raw override at an outer level is only a default, so it is
             # reported only if it works on no node.
             other_nodes = (node for node in self.plan.nodes if node.node not in messages_by_node)
-            is_rule = isinstance(override.scope, Scope)
-            if is_rule or not any(_was_examined_for_override(node, override) for node in other_nodes):
+            if override.scope.kind != "level" or not any(
+                _was_examined_for_override(node, override) for node in other_nodes
+            ):
                 noun = "node" if len(messages_by_node) == 1 else "nodes"
                 first_message = next(iter(messages_by_node.values()))
                 text = f"{noun} {format_names(messages_by_node)}: {first_message}"
@@ -140,22 +133,9 @@ class OverrideFindings:
     def _find_orphans(self) -> Iterator[Finding]:
         """Yield a finding for each override whose node is no longer in the environment."""
         for warning in self.plan.warnings:
-            if warning.kind is not WarningKind.ORPHANED:
-                continue
-            if isinstance(warning.scope, Scope):
-                texts = {_OverrideId(warning.data_source, warning.scope, warning.key): warning.message}
-            else:
-                # Do not reuse the warning text. It lists keys from all data sources, which may belong to different
-                # tenants.
-                _, node_name = warning.scope[-1]
-                text = f"the raw override belongs to a removed node; {advise_forgetting(node_name)}"
-                texts = {
-                    _OverrideId(source, levels, (key,)): text
-                    for source, levels, key in self.raw
-                    if levels[-1:] == warning.scope[-1:]
-                }
-            for override, text in texts.items():
-                yield self._build_finding(FindingKind.OVERRIDE_WITHOUT_EFFECT, text, override)
+            if warning.kind is WarningKind.ORPHANED and warning.scope:
+                override = _OverrideId(warning.data_source, warning.scope, warning.key)
+                yield self._build_finding(FindingKind.OVERRIDE_WITHOUT_EFFECT, warning.message, override)
 
     def _build_finding(self, kind: FindingKind, text: str, override: _OverrideId, count: int = 1) -> Finding:
         data_source, level, key = override.finding_fields
@@ -180,16 +160,7 @@ def collect_hold_findings(environment_id: int, held: HoldSummary) -> list[Findin
     findings = []
     for failure in held.failures:
         text = f"{failure.label} failed {failure.circumstances}"
-        if failure.unstoppable:
-            text = describe_failure(failure, failure.label)
-        finding = Finding(
-            environment_id,
-            FindingKind.VALUE_FAILED,
-            text,
-            key=format_key(failure.key),
-            needs_manual_fix=bool(failure.unstoppable),
-        )
-        findings.append(finding)
+        findings.append(Finding(environment_id, FindingKind.VALUE_FAILED, text, key=format_key(failure.key)))
     for key in held.unfinished_keys:
         text = describe_unfinished_change(key)
         findings.append(Finding(environment_id, FindingKind.ROLLOUT_UNFINISHED, text, key=format_key(key)))

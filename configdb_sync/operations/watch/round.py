@@ -264,10 +264,10 @@ class Watch:
                 # The watcher does not lock the environment, so it may have overwritten the key counts from a concurrent
                 # override change. Mark the counts as invalid.
                 tracker.store.save_validity_marker(None)
-            storage, inventory = view.storage, view.inventory
-            rule_set, raw_addresses = storage.read_rules(), storage.list_raw_addresses(inventory)
+            rule_set = view.adopt(view.storage.read_rules()).rule_set
             held = view.summarize_holds(rule_set)
-        return OverrideFindings(plan, rule_set.rules, raw_addresses, inventory.nodes, held), key_states
+        rules = [shown for rule in rule_set.rules for shown in rule.shown]
+        return OverrideFindings(plan, rules, view.inventory.nodes, held), key_states
 
     def _save_skipped_round(self, environment_id: int, started_at: datetime, text: str) -> WatchResult:
         return self._save_round(WatchRound(environment_id, started_at, self.clock.now(), SKIPPED, text), ExitCode.OK)
@@ -284,7 +284,7 @@ class Watch:
         active_rules = [rule for rule in overrides.rules if not rule.is_expired(now)]
         return {
             "nodes": len(overrides.plan.nodes),
-            "overrides": len(active_rules) + len(overrides.raw),
+            "overrides": len(active_rules),
             "expiring": sum(rule.is_expired(now + self.limits.expiry_window) for rule in active_rules),
         }
 

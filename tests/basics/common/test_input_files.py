@@ -9,7 +9,7 @@ import pytest
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, Position, load_yaml
 from configdb_sync.basics.hiera.documents import HieraReader
-from configdb_sync.core.overrides.validate.validation import Untyped
+from configdb_sync.core.overrides.validate.values import Untyped
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from tests.basics.common.file_readers import READERS, STRICT_READERS, Reader
 

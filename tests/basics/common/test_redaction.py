@@ -25,7 +25,7 @@ from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.settings import parsers
 from configdb_sync.configdb.client import dump, typed
 from configdb_sync.core.overrides.parse.file import decode_value, parse_file
-from configdb_sync.core.overrides.validate.validation import Untyped
+from configdb_sync.core.overrides.validate.values import Untyped
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.mcollective import marshal
 from configdb_sync.fuel.mcollective.bus_settings import BusLimits, read_config

@@ -37,7 +37,6 @@ from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMoni
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.ledger import Ledger
@@ -45,6 +44,7 @@ from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, Scope
 from configdb_sync.core.overrides.options.node_services import find_missing_types
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import render
 from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides, list_versions

@@ -16,7 +16,7 @@ from configdb_sync.api import REMOVE, Secret
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.model.rule_set import DamagedRulesError, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
-from configdb_sync.core.overrides.parse.file_edit import TakeoverError
+from configdb_sync.core.overrides.validate.ownership import TakeoverError
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 

@@ -11,7 +11,7 @@ from configdb_sync.configdb.client.edits import NotOverriddenError
 from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.tracking.states import State
-from configdb_sync.core.overrides.validate.validation import TypeMismatchError
+from configdb_sync.core.overrides.validate.values import TypeMismatchError
 from configdb_sync.errors import SettingsError, UnavailableError
 from tests.support.cloud import Cloud
 

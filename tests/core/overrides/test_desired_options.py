@@ -16,7 +16,7 @@ from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.report.effects import compute_state
 from configdb_sync.core.overrides.tracking.observations import observe_keys
 from configdb_sync.core.overrides.tracking.states import State
-from configdb_sync.core.overrides.validate.validation import Untyped, unwrap_value
+from configdb_sync.core.overrides.validate.values import Untyped, unwrap_value
 from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, build_data, build_rule, render_rules
 from tests.hiera_backend.backend import require_programs
 from tests.support.cloud import Cloud

@@ -3,7 +3,7 @@
 import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor
-from configdb_sync.core.overrides.editor import ChangeRequest
+from configdb_sync.core.overrides.plan.request import ChangeRequest
 from tests.core.overrides.builders import build_rule
 from tests.support.cloud import Cloud
 

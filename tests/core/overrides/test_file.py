@@ -18,7 +18,7 @@ from configdb_sync.core.overrides.model.expiry import parse_expiry
 from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope
 from configdb_sync.core.overrides.parse.export import assign_secret_variables, build_entry
 from configdb_sync.core.overrides.parse.file import FileContent, InvalidFileError, decode_value, format_file, parse_file
-from configdb_sync.core.overrides.validate.validation import Proposal
+from configdb_sync.core.overrides.validate.rules import Proposal
 from tests.support.overrides_schema import build_schema
 
 SCHEMA = Draft202012Validator(build_schema())

@@ -1,8 +1,8 @@
 """A raw override whose key is written as on the command line gets a warning with the form that works."""
 
 import pytest
-
 from configdb_sync.core.overrides.validate.literal_keys import describe_literal_keys
+
 from tests.support.cloud import Cloud
 
 OPTION = "nova.conf:DEFAULT/debug"

@@ -12,9 +12,9 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Scope
-from configdb_sync.core.overrides.parse.edits import NoSuchRuleError
+from configdb_sync.core.overrides.parse.commands import NoSuchRuleError
 from configdb_sync.core.overrides.store.storage import OverrideStorage
-from configdb_sync.core.overrides.validate.validation import RuleConflictError
+from configdb_sync.core.overrides.validate.rules import RuleConflictError
 from configdb_sync.core.queries.results import MissingKeyError
 from configdb_sync.errors import BusyError, SettingsError
 from configdb_sync.infrastructure.http.transport import HttpRequest

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.core.overrides.validate.validation import Secret
+from configdb_sync.core.overrides.validate.values import Secret
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.tenant_service.routes import ROUTES
 from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint

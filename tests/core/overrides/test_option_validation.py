@@ -13,7 +13,7 @@ from configdb_sync.api import Secret
 from configdb_sync.api.wiring import sources
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.report.warnings import WarningKind
-from configdb_sync.core.overrides.validate.validation import InvalidRuleError
+from configdb_sync.core.overrides.validate.values import InvalidRuleError
 from configdb_sync.errors import BusError, SettingsError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
 from configdb_sync.fuel.nodes.services import NodeServices

@@ -7,7 +7,8 @@ import pytest
 
 from configdb_sync.core.overrides.report.results import ChangeResult
 from configdb_sync.core.overrides.report.warnings import WarningKind
-from configdb_sync.core.overrides.validate.validation import TypeMismatchError, UnknownKeyError
+from configdb_sync.core.overrides.validate.rules import UnknownKeyError
+from configdb_sync.core.overrides.validate.values import TypeMismatchError
 from tests.support.cloud import Cloud
 from tests.support.manifests import write_modules
 

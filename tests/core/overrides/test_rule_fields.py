@@ -17,10 +17,10 @@ from jsonschema import Draft202012Validator
 
 from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.overrides.editor import ChangeRequest
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.plan.request import ChangeRequest
 from tests.support.clocks import ManualClock
 from tests.support.cloud import Cloud
 from tests.support.overrides_schema import build_schema

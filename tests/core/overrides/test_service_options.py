@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import REMOVE
-from configdb_sync.core.overrides.validate.validation import InvalidRuleError, UnknownKeyError
+from configdb_sync.core.overrides.validate.rules import UnknownKeyError
+from configdb_sync.core.overrides.validate.values import InvalidRuleError
 from tests.hiera_backend.backend import require_programs, run_hiera3
 from tests.support.cloud import Cloud
 

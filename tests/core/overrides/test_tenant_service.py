@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api.wiring.override_access import open_view
-from configdb_sync.core.overrides.validate.validation import Secret
+from configdb_sync.core.overrides.validate.values import Secret
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import build_url

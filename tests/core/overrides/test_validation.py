@@ -12,17 +12,19 @@ from configdb_sync.api import REMOVE, Secret
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.overrides.model.expiry import parse_expiry
-from configdb_sync.core.overrides.validate.validation import (
-    InvalidRuleError,
+from configdb_sync.core.overrides.validate.rules import (
     Proposal,
     RuleConflictError,
-    TypeMismatchError,
     UnknownKeyError,
-    Untyped,
     check_conflicts,
+    validate_and_convert_value,
+)
+from configdb_sync.core.overrides.validate.values import (
+    InvalidRuleError,
+    TypeMismatchError,
+    Untyped,
     check_value,
     convert_value,
-    validate_and_convert_value,
 )
 from configdb_sync.errors import SettingsError
 from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NOW, build_data, build_rule

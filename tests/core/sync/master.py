@@ -3,6 +3,7 @@
 import itertools
 import os
 from collections.abc import Callable
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -13,7 +14,10 @@ import yaml
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.inventory.storage import load_inventory
+from configdb_sync.core.overrides.editor import OverrideEditor, WriteAccess
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rules import Rule
@@ -161,8 +165,25 @@ class Master:
             listener=NullListener(),
             clock=self.clock,
             owners=NoOwners(),
+            open_editor=lambda check_writable: nullcontext(self.build_editor(check_writable, run.options.levels)),
         )
         return replace(run, **self.run_fields)
+
+    def build_editor(self, check_writable=lambda _source: None, levels=DEFAULT_LEVELS) -> OverrideEditor:
+        """Return an editor that records nothing in the state database."""
+        inventory = load_inventory(self.client, ENV, levels=levels, data_sources=(), fqdns={})
+        return OverrideEditor(
+            self.storage,
+            inventory,
+            Masker(key=b"test"),
+            self.clock.now(),
+            load_tracked=dict,
+            load_edited_keys=lambda _node_id: (),
+            access=WriteAccess(check_writable, lambda *_: None, lambda _: None),
+            author="alice",
+            reader_map=None,
+            has_nailgun=False,
+        )
 
     def build_session(self, *, time_limit: float | None = None, **options: Any) -> RunSession:
         """Return a run with the lock, the journal and the approvals."""

@@ -17,9 +17,9 @@ from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
 from configdb_sync.core.deploy.report import RETRY_HINT, RolloutFailedError
 from configdb_sync.core.deploy.verify.probe import MISSING_PROBE_HINT, PROBE_ITEM
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker, find_likely_causes
-from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.model.failures import Failure
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor, KeyDigests
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.errors import ConfigDBSyncError, UnsafeError
 

@@ -37,8 +37,8 @@ from configdb_sync.core.deploy.prepare.preflight_results import (
 from configdb_sync.core.deploy.report import RolloutFailedError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
-from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.plan.hold_editor import KeyDigests
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.fuel.nodes.option_facts import ENABLED_BACKENDS

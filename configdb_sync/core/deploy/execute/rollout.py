@@ -17,9 +17,9 @@ from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, Rollo
 from configdb_sync.core.deploy.report import RolloutFailedError, RolloutReport, TransactionResult
 from configdb_sync.core.deploy.verify.health import HealthMonitor, HealthWait
 from configdb_sync.core.deploy.verify.probe import PROBE_ITEM, CommandProbe
-from configdb_sync.core.overrides.editor import HoldRequest
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.holds import HoldSummary
+from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.tracking.states import UnverifiedChange
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.report.outcome import Report

@@ -14,7 +14,6 @@ from configdb_sync.core.deploy.plan import Batch, BatchSize, ChangedKey, NodeCha
 from configdb_sync.core.deploy.prepare.service_starts import iter_started_daemons
 from configdb_sync.core.deploy.prepare.traffic_hazards import match_keys
 from configdb_sync.core.deploy.prepare.warnings import list_interruptions, list_warnings
-from configdb_sync.core.overrides.model.holds import merge_failures
 from configdb_sync.core.overrides.options.service_options import ServiceOption
 
 
@@ -99,7 +98,7 @@ def build_plan(
         together_reasons={changes.node.id: group.reason for group in groups if group.reason for changes in group.nodes},
         errors=tuple(errors),
         listed_options=dict(_iter_listed_options(scope.planned)),
-        failures=merge_failures(failure for changes in scope.selected for failure in changes.failures),
+        failures=tuple(dict.fromkeys(failure for changes in scope.selected for failure in changes.failures)),
         is_retry=options.is_retry,
         restarts={changes.node.id: changes.restarts for changes in scope.planned if changes.restarts is not None},
         starts={changes.node.id: frozenset(iter_started_daemons(changes)) for changes in scope.planned},

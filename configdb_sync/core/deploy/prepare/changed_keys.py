@@ -34,7 +34,6 @@ from configdb_sync.core.overrides.render.rendering import Rendering, render
 from configdb_sync.core.overrides.report.rule_readers import list_reading_tasks
 from configdb_sync.core.overrides.report.warnings import (
     find_gap_warnings,
-    find_literal_key_warnings,
     find_state_warnings,
     find_undeclared_source_warnings,
 )
@@ -126,17 +125,15 @@ class ChangeFinder:
             warnings = (
                 *find_state_warnings(rendering),
                 *find_undeclared_source_warnings(rendering.data),
-                *dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw])),
-                *find_literal_key_warnings(rendering.data.raw),
+                *dict.fromkeys(find_gap_warnings(rendering, rendering.rules)),
             )
             node_changes = replace(
                 changes[node.id],
                 keys=keys,
                 missing_types=rendering.data.missing_types,
                 awaits_agent_tasks=any(entry.awaits_agent_tasks for entry in entries),
-                condition=_refuse_unstoppable_values(conditions[node.id], rendering, keys),
                 failures=present.held.failures,
-                has_failed_value_in_files=_would_sync_remove_held_value(rendering, pending_keys),
+                has_failed_value_in_files=any(overlaps_any(key, rendering.held.causes) for key in pending_keys),
                 is_pending=bool(pending_keys)
                 or any(key.is_pending for key in keys)
                 or any(entry.repeats_fuel and synced_digests.get(entry.key) != entry.digest for entry in entries),
@@ -272,25 +269,6 @@ def _is_due(entry: KeyDeployment, condition: NodeCondition) -> bool:
     """
     is_in_use = entry.is_withdrawn or (entry.repeats_fuel and not condition.has_failed)
     return entry.state.is_outstanding and not is_in_use
-
-
-def _would_sync_remove_held_value(rendering: Rendering, pending_keys: Collection[KeyPath]) -> bool:
-    """Return whether a sync would remove a held value from a node's files, without adding an unstoppable one."""
-    if any(key[:1] == raw.key for raw in rendering.held.unstoppable for key in pending_keys):
-        return False
-    return any(overlaps_any(key, rendering.held.causes) for key in pending_keys)
-
-
-def _refuse_unstoppable_values(
-    condition: NodeCondition, rendering: Rendering, keys: Collection[ChangedKey]
-) -> NodeCondition:
-    """Mark a node as not deployable if its deployment would apply a failed value from a raw override."""
-    for address in filter(None, (failure.unstoppable for failure in rendering.held.failures)):
-        if any(key.path == (address.key,) for key in keys) and not condition.obstacle:
-            return condition._replace(
-                obstacle=f"the raw override {address.location} contains a value that failed in an earlier rollout"
-            )
-    return condition
 
 
 def _iter_base_values(

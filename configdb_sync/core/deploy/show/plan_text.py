@@ -21,7 +21,6 @@ from configdb_sync.core.deploy.plan import Batch, ChangedKey, ManualEdit, Planne
 from configdb_sync.core.deploy.prepare.old_and_new_values import group_values
 from configdb_sync.core.overrides.model.failures import FailedValue
 from configdb_sync.core.overrides.report.warnings import describe_failure
-from configdb_sync.core.overrides.validate.literal_keys import is_path_like
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 
 _WIDTH = 80
@@ -121,9 +120,7 @@ def _describe_leaf(variants: _Variants, node_count: int, max_length: int) -> Ite
     """Yield a line such as ``~ debug: false -> true (node 2)``, or several lines if the nodes' values differ."""
     signs = {_get_sign(leaf) for leaf, _ in variants}
     key = variants[0][0].key
-    # Label a literal key that looks like a service option or a nested key, because its quotes are easy to miss.
-    name = f"literal Hiera key {format_key(key)}" if is_path_like(key[0]) else format_key(key)
-    label = f"{signs.pop() if len(signs) == 1 else '~'} {name}:"
+    label = f"{signs.pop() if len(signs) == 1 else '~'} {format_key(key)}:"
     # List the most common change first, so that it is never truncated.
     variants = sorted(variants, key=lambda variant: -len(variant[1]))
     lines = []
@@ -280,4 +277,4 @@ def render_omissions(plan: RolloutPlan) -> Iterator[str]:
 def render_failed_values(failures: Iterable[FailedValue]) -> Iterator[str]:
     """Yield a line for each value that has failed, which states whether the value is held."""
     for failure in failures:
-        yield f"{'Not held' if failure.unstoppable else 'Held'}: {describe_failure(failure, failure.label)}"
+        yield f"Held: {describe_failure(failure, failure.label)}"

@@ -26,7 +26,6 @@ from configdb_sync.core.deploy.report import (
 )
 from configdb_sync.core.deploy.show.plan_text import render_failed_values, render_omissions, render_rollout_plan
 from configdb_sync.core.overrides.model.failures import FailedValue
-from configdb_sync.core.overrides.model.holds import NOT_HELD
 from configdb_sync.core.overrides.options.service_options import is_file_option
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import MASTER_UID
@@ -115,10 +114,8 @@ def _drop_advice(error: ConfigDBSyncError, next_step: str | None) -> ConfigDBSyn
 
 
 def _summarize_failed_values(failures: Sequence[FailedValue]) -> Iterator[str]:
-    if labels := [failure.label for failure in failures if not failure.unstoppable]:
+    if labels := [failure.label for failure in failures]:
         yield f"Held: {format_names(labels)} will not be applied to more nodes"
-    for label in dict.fromkeys(failure.label for failure in failures if failure.unstoppable):
-        yield f"Not held: {label} is in a raw override that cannot be held, so {NOT_HELD}"
 
 
 def _render_node_outcomes(report: RolloutReport) -> Iterator[str]:

@@ -21,15 +21,13 @@ from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.history_entries import Change
-from configdb_sync.core.overrides.model.holds import format_removal_command
 from configdb_sync.core.overrides.model.ledger import compute_digest
-from configdb_sync.core.overrides.render.node_data import RawAddress
 
 
 def find_causes(history: Sequence[Change], keys: Iterable[tuple[Node, KeyPath]], now: datetime) -> list[Change]:
     """Return the history entries to undo in order to revert the given ``(node, key)`` pairs, newest first."""
     causes = {}
-    history = [change.without_takeovers() for change in history]
+    history = [change.without_takeovers().split(lambda rule: rule.leaves) for change in history]
     for node, key in keys:
         change = find_last_change(history, node, key)
         if change is None or change.action.startswith("undo"):
@@ -45,22 +43,20 @@ def find_last_change(history: Sequence[Change], node: Node, key: KeyPath) -> Cha
 
 
 def _concerns(change: Change, node: Node, key: KeyPath) -> bool:
-    has_rule = any(rule.key == key and rule.scope.matches(node) for rule in (*change.added, *change.removed))
+    rules = change.split(lambda rule: rule.leaves).changed_rules
+    has_rule = any(rule.key == key and rule.scope.matches(node) for rule in rules)
     return has_rule or any(
-        (block.key,) == key and block.levels == node.levels[: len(block.levels)] for block in change.blocks
+        block.key == key[0] and block.levels == node.levels[: len(block.levels)] for block in change.blocks
     )
 
 
-def format_revert_instructions(
-    causes: Sequence[Change], deploy_arguments: Sequence[str] | None, unstoppable: Sequence[RawAddress]
-) -> str:
+def format_revert_instructions(causes: Sequence[Change], deploy_arguments: Sequence[str] | None) -> str:
     """Return instructions for reverting a rollout.
 
     Args:
-        causes: The result of ``find_causes``, for the keys that are not ``unstoppable``.
+        causes: The result of ``find_causes``.
         deploy_arguments: The arguments that ``deploy`` needs for the revert, or None if all nodes were rolled back. The
             operator can then correct the change instead, and must repeat options such as ``--check`` and ``--node``.
-        unstoppable: The failed raw overrides that cannot be held.
     """
     deploy, action = "`configdb-sync deploy` with the same options", "Correct the override, or revert it"
     if deploy_arguments is not None:
@@ -68,16 +64,13 @@ def format_revert_instructions(
     settings = list(filter(_has_set_value, causes))
     removals = [change for change in causes if change not in settings]
     sentences = [f"{action} with {_format_undos(settings)}."] if settings else []
-    if unstoppable:
-        commands = ", ".join(map(format_removal_command, dict.fromkeys(unstoppable)))
-        sentences.append(f"Restore the raw override's previous value, or remove it with {commands}.")
     lead = "Then" if sentences else "To revert, restore the last working overrides, and"
     sentences.append(f"{lead} run {deploy}.")
     if removals:
         sentences.append(f"If removing an override caused the failure, first run {_format_undos(removals)}.")
     if any(change.removed for change in settings):
         sentences.append("An undo restores the previous value. If that value never worked either, unset the override.")
-    if not (causes or unstoppable):
+    if not causes:
         sentences.append("`configdb-sync history list` shows whether you have already restored the overrides.")
     return " ".join(sentences)
 

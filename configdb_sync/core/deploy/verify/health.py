@@ -289,11 +289,6 @@ class HealthMonitor:
             yield f"{after.describe(broken)}, which was already unhealthy"
         yield from (f"{agent}, to which Neutron has assigned nothing" for agent in _list_idle_agents(before, after))
 
-    def passes_probes(self, node_id: str) -> bool:
-        """Return whether a node responds now, and none of its API, database and volume backend probes fails."""
-        sample = self._sample([node_id])[node_id]
-        return isinstance(sample, HealthSample) and not any(map(is_own_probe, self.drop_ignored(sample.broken)))
-
     def find_lost(self, node_ids: Collection[str]) -> dict[str, NodeError]:
         """Return an error for each node that does not respond now, or has rebooted since its last check began."""
         self._record(node_ids)

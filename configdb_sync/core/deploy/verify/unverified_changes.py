@@ -76,7 +76,7 @@ def describe_unverified_keys(keys: Iterable[tuple[Node, KeyPath]], rule_set: Rul
     for node, key in keys:
         node_ids.add(node.id)
         change = find_last_change(rule_set.history, node, key)
-        rule_authors = {rule.author for rule in rule_set.rules if rule.key == key and rule.scope.matches(node)}
+        rule_authors = {rule.author for rule in rule_set.leaves if rule.key == key and rule.scope.matches(node)}
         authors_by_key[key] |= {change.author} if change else rule_authors
     changes = format_names(
         sanitize_line(f"{format_key(masker.mask_path(key))} (by {', '.join(sorted(authors)) or 'another tool'})")

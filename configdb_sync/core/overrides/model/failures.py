@@ -13,9 +13,8 @@ from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
 from configdb_sync.core.inventory.keys import get_value, is_prefix, overlaps_any
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.ledger import compute_digest
-from configdb_sync.core.overrides.model.rules import Override, Scope, Timestamp
+from configdb_sync.core.overrides.model.rules import Rule, Scope, Timestamp
 from configdb_sync.core.overrides.options.service_options import format_option_texts
-from configdb_sync.core.overrides.render.node_data import RawAddress
 
 
 class ChangedLeaf(NamedTuple):
@@ -34,7 +33,7 @@ class ChangedLeaf(NamedTuple):
             value = list(format_option_texts(value))
         return cls(key, compute_digest(value))
 
-    def is_set_by(self, override: Override) -> bool:
+    def is_set_by(self, override: Rule) -> bool:
         """Return whether an override sets this key to this value, either directly or as part of a mapping."""
         value = get_value(override.target, self.key[len(override.key) :])
         return is_prefix(override.key, self.key) and self == self.build(self.key, value)
@@ -60,7 +59,7 @@ class ChangedValue:
     leaves: tuple[ChangedLeaf, ...]
     removed_scope: Scope | None
 
-    def is_partly_set_by(self, override: Override) -> bool:
+    def is_partly_set_by(self, override: Rule) -> bool:
         """Return whether an override sets at least one of the scalars or lists that make up this value."""
         return any(leaf.is_set_by(override) for leaf in self.leaves)
 
@@ -87,13 +86,11 @@ class Failure:
 class FailedValue(Failure):
     """One value of a failed change, as shown in plans, reports and findings.
 
-    ``key`` and ``label`` have the same meaning as in ``ChangedValue``. ``unstoppable`` is the location of a raw
-    override that sets the value and cannot be held, or None if the value is held.
+    ``key`` and ``label`` have the same meaning as in ``ChangedValue``.
     """
 
     key: KeyPath
     label: str
-    unstoppable: RawAddress | None = None
 
 
 @dataclass(frozen=True)

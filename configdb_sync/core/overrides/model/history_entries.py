@@ -1,13 +1,13 @@
 """The entries in the history of an environment's overrides."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Annotated, Literal
 
 import msgspec
 
-from configdb_sync.basics.common.jsonvalues import ABSENT
+from configdb_sync.basics.common.jsonvalues import ABSENT, dumps
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.core.inventory.keys import is_overlapping
@@ -18,10 +18,14 @@ MAX_HISTORY = 30
 """The number of changes in the rules document, which are kept with their values and can be undone."""
 
 
+MAX_HISTORY_BYTES = 4 << 20
+"""Their total size, which keeps the document within the server's limits. The last change always stays."""
+
+
 MAX_KEPT_CHANGES = 1000
 """The number of changes that are kept without their values. See the ``archive`` module.
 
-Neither number is configurable, because all masters and users share the history.
+None of these numbers is configurable, because all masters and users share the history.
 """
 
 
@@ -31,12 +35,12 @@ type BlockID = tuple[str, LevelPath, str, str]
 
 @dataclass(frozen=True)
 class BlockChange:
-    """A direct change to one top-level key in a ConfigDB document.
+    """A direct change to one top-level key in a values document.
 
     Attributes:
-        kind: ``values`` or ``overrides``.
+        kind: ``values``. Changes up to release 0.1.5 may also have ``overrides``.
         before, after: The digests of the old and new block, from ``compute_digest``. They are used to find the blocks
-            in the document's stored versions. A rendered block is recorded as absent.
+            in the document's stored versions.
     """
 
     data_source: str
@@ -66,7 +70,7 @@ class Change:
     Attributes:
         revision: The revision of the rules that the change created.
         action: The operation, such as ``set`` or ``apply``.
-        blocks: The command's changes to values and raw overrides.
+        blocks: The command's changes to values.
     """
 
     revision: int
@@ -85,13 +89,13 @@ class Change:
 
     @property
     def keys(self) -> list[KeyPath]:
-        """The keys of the changed rules, and the top-level keys of the changed values and raw overrides."""
+        """The keys of the changed rules, and the top-level keys of the changed values."""
         keys = [*(rule.key for rule in self.changed_rules), *((block.key,) for block in self.blocks)]
         return list(dict.fromkeys(keys))
 
     @property
     def removed_keys(self) -> set[KeyPath]:
-        """The ``keys`` for which the change only removed rules, values or raw overrides."""
+        """The ``keys`` for which the change only removed rules or values."""
         set_keys = {(block.key,) for block in self.blocks if block.after != compute_digest(ABSENT)}
         return set(self.keys) - set_keys - {rule.key for rule in self._set_rules}
 
@@ -99,9 +103,10 @@ class Change:
     def _set_rules(self) -> Sequence[Rule | ArchivedRule]:
         return self.added
 
-    def affects(self, rule: Rule) -> bool:
-        """Return whether the change set or removed a rule with the same scope and key as ``rule``."""
-        return any((changed.scope, changed.key) == (rule.scope, rule.key) for changed in self.changed_rules)
+    def affects(self, leaf: Rule) -> bool:
+        """Return whether the change set or removed a rule with the same scope and key as a leaf."""
+        rules = self.split(lambda rule: rule.leaves).changed_rules
+        return any(changed.scope == leaf.scope and changed.key in {leaf.key, leaf.parent} for changed in rules)
 
     def concerns(self, key: KeyPath) -> bool:
         """Return whether the change concerns a key, one of its parents or a key inside it.
@@ -125,6 +130,23 @@ class Change:
             removed=tuple(rule for rule in self.removed if rule.id not in kept_ids),
             added=tuple(rule for rule in self.added if rule.id not in kept_ids),
         )
+
+    @cached_property
+    def shown(self) -> Change:
+        """The entry as users see it: without takeovers, and with only the changed leaves of raw overrides."""
+        return self.without_takeovers().split(lambda rule: rule.shown)
+
+    def split(self, get_leaves: Callable[[Rule], Iterable[Rule]]) -> Change:
+        """Return a copy in which leaves replace each rule. The leaves that have not changed are left out."""
+        old, new = ([leaf for rule in rules for leaf in get_leaves(rule)] for rules in (self.removed, self.added))
+        same = {leaf.effect_digest for leaf in old if leaf.parent} & {leaf.effect_digest for leaf in new if leaf.parent}
+        removed, added = (tuple(leaf for leaf in leaves if leaf.effect_digest not in same) for leaves in (old, new))
+        return replace(self, removed=removed, added=added)
+
+    @cached_property
+    def size(self) -> int:
+        """The approximate number of bytes that the entry takes in the rules document."""
+        return len(dumps(msgspec.to_builtins(self)))
 
 
 @dataclass(frozen=True)
@@ -151,6 +173,7 @@ class ArchivedChange(Change):
     @classmethod
     def from_change(cls, change: Change) -> ArchivedChange:
         """Return the part of a change that is archived. A modified rule is listed only as set."""
+        change = change.split(lambda rule: rule.shown)
         added_targets = {(rule.id, rule.data_source) for rule in change.added}
         rules = [
             ArchivedRule(rule.scope, rule.key, rule.data_source, rule.reason, rule.manager, "set")

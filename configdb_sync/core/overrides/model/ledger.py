@@ -1,14 +1,13 @@
 """The ledger, which records how far a node's overrides have been rendered and synced.
 
 Each node has one ledger in ConfigDB. The ledger lists the blocks that configdb-sync rendered, so that they can be
-distinguished from raw overrides. It also records the values in the node's files after the last sync, which show whether
-a key is pending or synced. A ledger contains only digests, never the values themselves.
+distinguished from those that another tool has stored. It also records the values in the node's files after the last
+sync, which show whether a key is pending or synced. A ledger contains only digests, never the values themselves.
 """
 
 import sys
-from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import msgspec
@@ -39,14 +38,6 @@ class KeyDigest(NamedTuple):
 
     key: KeyPath
     data_source: str
-    digest: str
-
-
-class HeldBackValue(NamedTuple):
-    """An outdated value in a raw override. The value was copied from Fuel, but Fuel has since changed it."""
-
-    data_source: str
-    key: KeyPath
     digest: str
 
 
@@ -89,15 +80,14 @@ class Ledger:
 
     Attributes:
         revision: The revision of the rules that was last rendered.
-        rendered: The blocks that were rendered from rules or inherited overrides, or are about to be written. Every
-            other block is a raw override.
+        rendered: The blocks that were rendered from rules, or are about to be written. Every other block was stored by
+            another tool, and is left alone until it has been adopted.
         synced: Digests of the overridden keys in the files after the last sync. See ``tracking.pending.digest_files``.
     """
 
     revision: int = 0
     rendered: frozenset[BlockDigest] = frozenset()
     synced: frozenset[KeyDigest] = frozenset()
-    held_back: frozenset[HeldBackValue] = frozenset()
     copied: frozenset[CopiedValue] = frozenset()
     changed_lists: frozenset[ChangedList] = frozenset()
     plugin_copies: frozenset[PluginCopy] = frozenset()
@@ -107,8 +97,7 @@ class Ledger:
         """Parse a ledger of the current format. Raises ``NewerFormatError``.
 
         Damaged fields are ignored, and the remaining fields are kept. Ignoring a field never deletes an override,
-        because a block that is missing from the ledger is treated as a raw override and left unchanged. Any rules for
-        that top-level key are then reported as blocked.
+        because a block that is missing from the ledger is adopted as a raw override.
         """
         formats.LEDGER.check(document)
         try:
@@ -132,15 +121,10 @@ class Ledger:
         """Whether the node has blocks that were rendered while the environment had a rules document.
 
         If this is true and the document is missing, the rules have been lost. Rendered blocks alone would not prove a
-        loss, because they can also be copies of raw overrides that the node inherits from the environment.
+        loss, because releases up to 0.1.5 also rendered raw overrides, which were not in the rules document.
         """
         return bool(self.revision and self.rendered)
 
-    def without_blocks(self, data_source: str, keys: Collection[str]) -> Ledger:
-        """Return a copy of the ledger without these blocks, so that they are treated as raw overrides."""
-        released_blocks = {block for block in self.rendered if block.data_source == data_source and block.key in keys}
-        return replace(self, rendered=self.rendered - released_blocks)
-
     def is_rendered(self, data_source: str, key: str, block: Json) -> bool:
-        """Return whether a block at the node's level was rendered, rather than written as a raw override."""
+        """Return whether a block at the node's level was rendered, rather than stored by another tool."""
         return BlockDigest(data_source, key, compute_digest(block)) in self.rendered

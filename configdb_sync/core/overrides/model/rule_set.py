@@ -1,22 +1,25 @@
 """The versioned document that stores an environment's rules with their history, holds and failed values."""
 
 import json
-from collections.abc import Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from datetime import datetime
 from functools import cached_property
+from itertools import accumulate
 
 import msgspec
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Document, Json, dumps
+from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.failures import ChangedValue, FailedChange
-from configdb_sync.core.overrides.model.history_entries import MAX_HISTORY, MAX_KEPT_CHANGES, Change
+from configdb_sync.core.overrides.model.history_entries import MAX_HISTORY, MAX_HISTORY_BYTES, MAX_KEPT_CHANGES, Change
 from configdb_sync.core.overrides.model.holds import Hold
-from configdb_sync.core.overrides.model.rules import Override, Rule, Scope, select_active_rules
+from configdb_sync.core.overrides.model.rules import Rule, RuleID, Scope, Target, iter_rule_leaves, select_active_rules
 from configdb_sync.errors import ConfigDBError
 
 _FIELD_NAMES_KEY = "rule_fields"
@@ -51,6 +54,9 @@ class RuleSet:
         rollout_values: The values of the confirmed plan, until its rollout ends. They are the ones to blame if a batch
             fails, even if the overrides have changed since.
         archived_revision: The last change that has been copied to the archive, or 0.
+        unfinished: What is left to render. A change stores its targets with the rules, and removes them after it has
+            rendered them. If it is interrupted, the next change or sync finishes the work.
+        kept_mappings: The rules that dropped some of Fuel's keys when the upgrade gave them ``replace``.
     """
 
     revision: int
@@ -61,6 +67,8 @@ class RuleSet:
     failures: tuple[FailedChange, ...] = ()
     rollout_values: tuple[ChangedValue, ...] = ()
     archived_revision: int = 0
+    unfinished: tuple[Target, ...] = ()
+    kept_mappings: tuple[RuleID, ...] = ()
 
     @property
     def _unarchived_changes(self) -> list[Change]:
@@ -74,7 +82,50 @@ class RuleSet:
         The newest change is left out, because it may never be stored.
         """
         changes = self._unarchived_changes
-        return changes[:-1] if len(changes) > MAX_HISTORY else []
+        return changes[:-1] if len(changes) > self._count_fitting_changes() else []
+
+    def _count_fitting_changes(self) -> int:
+        """Return how many of the newest changes the document has room for."""
+        sizes = accumulate(change.size for change in reversed(self.history[-MAX_HISTORY:]))
+        return max(1, sum(size <= MAX_HISTORY_BYTES for size in sizes))
+
+    @cached_property
+    def leaves(self) -> Sequence[Rule]:
+        """The ``leaves`` of all rules."""
+        return list(iter_rule_leaves(self.rules))
+
+    @cached_property
+    def _rules_by_level(self) -> Mapping[LevelPath, Sequence[Rule]]:
+        rules = defaultdict(list)
+        for rule in self.rules:
+            if rule.scope.is_level:
+                rules[rule.scope.levels[-1:]].append(rule)
+        return rules
+
+    def list_raw_rules(self, levels: LevelPath) -> Sequence[Rule]:
+        """Return the rules that come from the raw documents at exactly this level."""
+        return self._rules_by_level.get(levels[-1:], ())
+
+    def get_scope(self, levels: LevelPath, level_count: int) -> Scope:
+        """Like ``Scope.for_levels``, but keep the scope of existing rules. A path's outer levels may vary."""
+        return next((rule.scope for rule in self.list_raw_rules(levels)), Scope.for_levels(levels, level_count))
+
+    def get_sent_document(self, levels: LevelPath, source: str) -> dict[str, Json]:
+        """Return a data source's raw overrides at a level, as they were written."""
+        rules = (rule for rule in self.list_raw_rules(levels) if rule.data_source == source)
+        return {key: block for rule in rules for key, block in (rule.sent or {}).items()}
+
+    def list_unfinished_keys(self, levels: LevelPath, source: str) -> set[str | None]:
+        """Return the keys of a raw document that have been written, but may not have been rendered."""
+        return self._unfinished_by_document.get((levels[-1:], source), set())
+
+    @cached_property
+    def _unfinished_by_document(self) -> Mapping[tuple[LevelPath, str | None], set[str | None]]:
+        keys = defaultdict(set)
+        for scope, key, source in self.unfinished:
+            if scope.is_level:
+                keys[scope.levels[-1:], source].add(key)
+        return keys
 
     @property
     def held_rules(self) -> list[Rule]:
@@ -86,9 +137,9 @@ class RuleSet:
         """The values of the running rollout, and the failed values."""
         return [*self.rollout_values, *(value for change in self.failures for value in change.values)]
 
-    def is_unproven(self, override: Override) -> bool:
-        """Return whether an override sets a part of one of the ``unproven_values``."""
-        return any(value.is_partly_set_by(override) for value in self.unproven_values)
+    def is_unproven(self, rule: Rule) -> bool:
+        """Return whether a rule sets a part of one of the ``unproven_values``."""
+        return any(value.is_partly_set_by(rule) for value in self.unproven_values)
 
     @property
     def watched_keys(self) -> set[str]:
@@ -97,13 +148,13 @@ class RuleSet:
         return {key[0] for key in keys}
 
     def list_possible_rules(self, now: datetime, node: Node | None = None) -> list[Rule]:
-        """Return the rules that may apply at ``now`` to ``node``, or to any node if ``node`` is None.
+        """Return the leaves that may apply at ``now`` to ``node``, or to any node if ``node`` is None.
 
         The list includes ``held_rules``, because a held node keeps a rule that was removed.
         """
         if node is None:
-            return [*(rule for rule in self.rules if not rule.is_expired(now)), *self.held_rules]
-        held_rules = (rule for hold in self.holds for rule in hold.get_copies(node).rules if rule.applies_to(node))
+            return [*(rule for rule in self.leaves if not rule.is_expired(now)), *self.held_rules]
+        held_rules = (rule for hold in self.holds for rule in hold.get_copies(node).rules if rule.scope.matches(node))
         return [*select_active_rules(self.rules, node, now), *held_rules]
 
     def is_same_version(self, other: RuleSet) -> bool:
@@ -113,9 +164,9 @@ class RuleSet:
 
     @property
     def former_rules(self) -> list[Rule]:
-        """The removed or replaced rules that are still recorded in the document, newest first."""
-        removed_rules = [rule for change in reversed(self.history) for rule in change.removed]
-        current_rules = set(self.rules) if self.holds else ()
+        """The leaves of the removed or replaced rules that are still recorded in the document, newest first."""
+        removed_rules = iter_rule_leaves(rule for change in reversed(self.history) for rule in change.removed)
+        current_rules = set(self.leaves) if self.holds else ()
         return [*removed_rules, *(rule for rule in self.held_rules if rule not in current_rules)]
 
     @classmethod
@@ -145,6 +196,7 @@ class RuleSet:
             revision=change.revision,
             rules=tuple(sorted(rules, key=lambda rule: rule.precedence)),
             history=(*self.history, change),
+            kept_mappings=tuple(rule.id for rule in self.rules if rule.id in self.kept_mappings and rule in rules),
             sensitive_keys=tuple(
                 sorted({*self.sensitive_keys, *(rule.key for rule in change.added if rule.sensitive)})
             ),
@@ -152,7 +204,7 @@ class RuleSet:
 
     def trim_history(self) -> RuleSet:
         """Return the rule set with only the recent changes, and any older changes that are not yet archived."""
-        count = min(max(MAX_HISTORY, len(self._unarchived_changes)), MAX_KEPT_CHANGES)
+        count = min(max(self._count_fitting_changes(), len(self._unarchived_changes)), MAX_KEPT_CHANGES)
         return replace(self, history=self.history[-count:])
 
 

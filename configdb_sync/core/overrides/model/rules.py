@@ -1,51 +1,85 @@
 """Override rules, and the scopes that select their nodes."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
-from typing import Annotated, Literal, get_args
+from typing import Annotated, Literal, NamedTuple, get_args
 
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, hash_value
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import LevelPath, format_level_path, parse_level_path
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import iter_leaves
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.options.service_options import iter_option_parameters
-from configdb_sync.core.overrides.render.node_data import RawOverride
 
-ScopeKind = Literal["all", "role", "node"]
-"""The kinds of scope, from the lowest precedence to the highest."""
+ScopeKind = Literal["level", "all", "role", "node", "node-level"]
+"""The kinds of scope, from the lowest precedence to the highest.
+
+A raw override has the scope of its document: ``node-level`` at a node's level, and ``level`` above it.
+"""
 
 Timestamp = Annotated[datetime, msgspec.Meta(tz=True)]
 
 
 @dataclass(frozen=True)
 class Scope:
-    """The nodes that a rule applies to. ``name`` is the role or the node ID, and empty for all nodes."""
+    """The nodes that a rule applies to. ``name`` is the role, node ID or level path, and empty for all nodes."""
 
     kind: ScopeKind
     name: str = ""
 
     def __str__(self) -> str:
-        return "all nodes" if self.kind == "all" else f"{self.kind} {self.name}"
+        return "all nodes" if self.kind == "all" else f"{self.kind.removeprefix('node-')} {self.name}"
+
+    @classmethod
+    def for_levels(cls, levels: LevelPath, level_count: int) -> Scope:
+        """Return the scope of the raw overrides at a level, in an environment whose nodes have this many levels."""
+        return cls("node-level" if levels and len(levels) == level_count else "level", format_level_path(levels))
+
+    @property
+    def is_level(self) -> bool:
+        """Whether this is the scope of a raw override."""
+        return self.kind in {"level", "node-level"}
+
+    @property
+    def levels(self) -> LevelPath:
+        """The level of a raw override's document."""
+        return parse_level_path(self.name)
 
     def matches(self, node: Node) -> bool:
         """Return whether a node is in the scope."""
         if self.kind == "role":
             return node.has_role(self.name)
+        if self.is_level:
+            # ConfigDB identifies a document by its innermost level.
+            return self.name == "/" or self.levels[-1] in node.levels
         return self.kind == "all" or node.id == self.name
 
 
 ALL_NODES = Scope("all")
 
 
-type RuleID = tuple[Scope, KeyPath, bool]
-"""A rule's scope, its key and whether it is temporary. An environment has at most one rule per ID."""
+class RuleID(NamedTuple):
+    """An environment has at most one rule per ID. The data source counts only for a raw override."""
+
+    scope: Scope
+    key: KeyPath
+    is_temporary: bool
+    data_source: str | None = None
+
+
+class Target(NamedTuple):
+    """A top-level key that must be rendered on the nodes in a scope. The key None stands for all keys."""
+
+    scope: Scope
+    key: str | None = None
+    data_source: str | None = None
 
 
 @dataclass(frozen=True)
@@ -86,6 +120,10 @@ class Rule:
         expires_at: The time at which the rule expires, or None for a permanent rule.
         manager: The name of the overrides file that declares the rule.
         sensitive: Mask the value wherever it is shown.
+        replace: A mapping replaces the old value. Otherwise it is merged into it, leaf by leaf.
+        sent: For a raw override, its top-level key and block as they were written. ``value`` has only the *pinned*
+            leaves. The others were *copies* of the current values, and keep following them.
+        parent: For one of a mapping's ``leaves``, the key of the mapping's rule.
     """
 
     scope: Scope
@@ -102,6 +140,9 @@ class Rule:
     expires_at: Timestamp | None = None
     manager: str | None = None
     sensitive: bool = False
+    replace: Annotated[bool, msgspec.Meta(description="Drop the keys that the mapping does not name.")] = False
+    sent: dict[str, Json] | None = field(default=None, repr=False)
+    parent: KeyPath = ()
 
     def __post_init__(self) -> None:
         # If a field is missing from the stored rule, msgspec does not set its default on the instance. Set it here, or
@@ -116,6 +157,8 @@ class Rule:
         return hash(self.digest)
 
     def __str__(self) -> str:
+        if self.scope.is_level:
+            return f"the raw override of {format_key(self.key)} in {self.data_source} at {self.scope.name}"
         return f"the {'temporary ' if self.expires_at else ''}rule on {format_key(self.key)} for {self.scope}"
 
     @cached_property
@@ -130,6 +173,26 @@ class Rule:
     def effect_digest(self) -> str:
         """Like ``digest``, but without the reason, which changes nothing on a node."""
         return hash_value(msgspec.to_builtins(self) | {"author": None, "created_at": None, "reason": None})
+
+    @property
+    def leaves(self) -> Sequence[Rule]:
+        """The rules that are applied to a node: one for each leaf of a merged mapping, or else the rule itself."""
+        return self._mapping_leaves if isinstance(self.value, dict) and not (self.replace or self.parent) else (self,)
+
+    @cached_property
+    def _mapping_leaves(self) -> Sequence[Rule]:
+        leaves = () if self.sent and not self.value else iter_leaves(self.value, self.key)
+        return [replace(self, key=key, value=leaf, sent=None, parent=self.key) for key, leaf in leaves]
+
+    @property
+    def shown(self) -> Sequence[Rule]:
+        """The rules that stand for this one in lists. A raw override appears as one rule for each pinned leaf."""
+        return self.leaves if self.scope.is_level else (self,)
+
+    @property
+    def is_kept(self) -> bool:
+        """Whether the upgrade added this rule, to keep a side effect of a raw override that replaced a whole block."""
+        return self.scope.is_level and not (self.sent or self.parent)
 
     @cached_property
     def lists(self) -> Mapping[KeyPath, Json]:
@@ -152,8 +215,9 @@ class Rule:
 
     @property
     def id(self) -> RuleID:
-        """The tuple that identifies the rule: its scope, its key, and whether it is temporary."""
-        return self.scope, self.key, self.expires_at is not None
+        """The tuple that identifies the rule."""
+        source = self.data_source if self.scope.is_level else None
+        return RuleID(self.scope, self.key, self.expires_at is not None, source)
 
     @property
     def target(self) -> JsonOrAbsent:
@@ -163,17 +227,14 @@ class Rule:
     @cached_property
     def precedence(self) -> tuple[object, ...]:
         """The sort key for applying rules: the last one wins."""
-        rank = get_args(ScopeKind).index(self.scope.kind)
-        return rank, len(self.key), self.expires_at is not None, self.key, natural_sort_key(self.scope.name)
+        rank = get_args(ScopeKind).index(self.scope.kind), len(self.scope.levels) if self.scope.is_level else 0
+        depth, name = len(self.parent or self.key), natural_sort_key(self.scope.name)
+        return rank, depth, self.expires_at is not None, self.key, name, self.data_source or ""
 
     @cached_property
     def provenance(self) -> Provenance:
         """The rule's metadata."""
         return Provenance(self.scope, self.author, self.created_at, self.reason, self.expires_at)
-
-    def applies_to(self, node: Node) -> bool:
-        """Return whether a node is in the rule's scope."""
-        return self.scope.matches(node)
 
     def is_expired(self, now: datetime) -> bool:
         """Return whether the rule has expired at ``now``.
@@ -184,7 +245,7 @@ class Rule:
 
     def mask(self, masker: Masker) -> Rule:
         """Return a copy for display, with the secrets in its value masked."""
-        return replace(self, value=masker.mask(self.key, self.value))
+        return replace(self, value=masker.mask(self.key, self.value), sent=None)
 
     def outranks(self, other: Rule) -> bool:
         """Return whether this rule has a higher rank than ``other``.
@@ -196,25 +257,31 @@ class Rule:
 
     def replaces(self, other: Rule) -> bool:
         """Return whether setting this rule removes ``other``. A temporary rule never removes a permanent one."""
-        return self.id == other.id or (self.expires_at is None and (self.scope, self.key) == (other.scope, other.key))
+        return other.id in {self.id, self.id._replace(is_temporary=True)}
+
+    def has_same_effect(self, other: Rule) -> bool:
+        """Return whether two rules differ at most in their owner, reason and masking."""
+        return replace(self, manager=other.manager, sensitive=other.sensitive, reason=other.reason) == other
 
     def takes_over(self, other: Rule) -> bool:
         """Return whether this rule is the same as ``other``, but has a different owner (an overrides file).
 
         A change of owner is called a *takeover*, and is not treated as a change to the rule.
 
-        The comparison ignores the ``sensitive`` flag, because merely exporting and applying a file can set it. The
-        export replaces each secret with a variable reference, and ``apply`` marks all referenced values as sensitive.
+        The comparison ignores the ``sensitive`` flag, because an export replaces each secret with a variable reference,
+        and ``apply`` marks all referenced values as sensitive.
         """
         return (
             self.manager != other.manager and replace(self, manager=other.manager, sensitive=other.sensitive) == other
         )
 
 
-type Override = Rule | RawOverride
-
-
 def select_active_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]:
-    """Return the rules that are active on a node, in the order in which they are applied."""
-    active_rules = [rule for rule in rules if rule.scope.matches(node) and not rule.is_expired(now)]
-    return sorted(active_rules, key=lambda rule: rule.precedence)
+    """Return the leaves of the rules that are active on a node, in the order in which they are applied."""
+    active_rules = (rule for rule in rules if rule.scope.matches(node) and not rule.is_expired(now))
+    return sorted(iter_rule_leaves(active_rules), key=lambda rule: rule.precedence)
+
+
+def iter_rule_leaves(rules: Iterable[Rule]) -> Iterator[Rule]:
+    """Yield the ``leaves`` of each rule."""
+    return (leaf for rule in rules for leaf in rule.leaves)

@@ -105,7 +105,7 @@ def mask_bookkeeping(data: Json, masker: Masker) -> Json:
         key = []
         if isinstance(rule.get("key"), list):
             key = [str(segment) for segment in rule["key"]]
-        elif isinstance(rule.get("address"), list):  # This is a hold's copy of a raw override.
+        elif isinstance(rule.get("address"), list):  # Up to release 0.1.5, a hold's copy of a raw override had this.
             key = [str(segment) for segment in rule["address"][-1:]]
         if rule.get("sensitive") or (key and key[0] in secret_top_level_keys):
             return masker.format_placeholder(rule["value"])

@@ -7,7 +7,7 @@ This module performs no I/O.
 """
 
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from decimal import Decimal
 from difflib import get_close_matches
 from fnmatch import fnmatchcase
@@ -18,7 +18,6 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_option_key, get_option_title
 from configdb_sync.basics.hiera.option_files import OPTION_FILES, OPTION_TYPE_GLOBS
 from configdb_sync.core.inventory.keys import get_value, iter_leaves, replace_value
-from configdb_sync.core.overrides.render.node_data import Documents
 
 SYNTAX_HINT = (
     "write an option with its section, like nova.conf:DEFAULT/debug, or as configuration.TYPE.TITLE.value;"
@@ -103,7 +102,7 @@ def normalize_type(name: str) -> str:
     return _TYPES_BY_9_0_NAME.get(name, name)
 
 
-def list_options(documents: Documents, key: KeyPath) -> frozenset[ServiceOption]:
+def list_options(documents: Mapping[str, Document], key: KeyPath) -> frozenset[ServiceOption]:
     """Return the service options in a node's documents that ``key`` refers to.
 
     For example, ``configuration.nova_config`` refers to all options of that type, and

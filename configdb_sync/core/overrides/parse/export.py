@@ -4,7 +4,6 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from datetime import datetime
 
 from msgspec import UNSET
@@ -24,15 +23,11 @@ from configdb_sync.core.overrides.parse.file import (
     format_file,
     get_copied_fields,
 )
-from configdb_sync.core.overrides.render.node_data import NodeData, RawOverride
+from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import is_for_missing_service, render
 from configdb_sync.core.overrides.report.results import ExportResult
-from configdb_sync.core.overrides.validate.validation import (
-    InvalidRuleError,
-    Proposal,
-    find_parent_rules,
-    validate_and_convert_value,
-)
+from configdb_sync.core.overrides.validate.rules import Proposal, find_parent_rules, validate_and_convert_value
+from configdb_sync.core.overrides.validate.values import InvalidRuleError
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
 
@@ -44,9 +39,7 @@ def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterabl
     ``change_type``, are set only where needed, so that validation still catches mistakes in later edits of the file.
     """
     nodes_in_scope = [
-        replace(data, raw=())
-        for data in nodes
-        if rule.scope.matches(data.node) and not is_for_missing_service(data, rule)
+        data for data in nodes if rule.scope.matches(data.node) and not is_for_missing_service(data, rule)
     ]
     if nodes_in_scope:
         for new_key, change_type in ((False, False), (True, False), (False, True)):
@@ -119,7 +112,7 @@ def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
     name = f"export-{generate_run_id()[-12:]}" if name is None else name
     check_name(name)
     rule_set = view.read_rules()
-    rules = rule_set.rules
+    rules = tuple(rule for rule in rule_set.rules if not rule.scope.is_level)
     stored = list(view.read_nodes(view.inventory.stored_nodes, {rule.key[0] for rule in rules}))
     nodes = [data for data in stored if data.node.id not in view.inventory.removed_ids]
     # The key name that identifies a value as a secret may be in another rule or on any node, so search all documents.
@@ -130,10 +123,9 @@ def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
     content = FileContent(
         version=1, name=name, environment=view.storage.environment_id, complete=True, overrides=entries
     )
-    overrides = [status.override for status in view.list_overrides()]
     return ExportResult(
         text=format_file(content),
         rules=rules,
         variables={variable: rule for rule, variable in variables_by_rule.items() if not rule.is_expired(view.now)},
-        omitted=tuple(override.address for override in overrides if isinstance(override, RawOverride)),
+        omitted=tuple(leaf for leaf in view.adopt(rule_set).rule_set.leaves if leaf.scope.is_level),
     )

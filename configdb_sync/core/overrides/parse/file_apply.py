@@ -1,7 +1,7 @@
 """Read, validate and apply an overrides file, and resolve its file and variable references."""
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -16,14 +16,13 @@ from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
 from configdb_sync.core.inventory.selection import Names
-from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.expiry import parse_expiry
-from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
-from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.model.rules import Rule, RuleID, Scope
 from configdb_sync.core.overrides.options.openstack_config import list_superseded_keys
 from configdb_sync.core.overrides.options.service_options import restore_spelling
-from configdb_sync.core.overrides.parse.edits import resolve_scopes
+from configdb_sync.core.overrides.parse.commands import resolve_scopes
 from configdb_sync.core.overrides.parse.file import (
     Entry,
     OverridesFile,
@@ -34,14 +33,11 @@ from configdb_sync.core.overrides.parse.file import (
     parse_file,
 )
 from configdb_sync.core.overrides.parse.file_edit import FileEdit
+from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.report.results import ApplyResult
-from configdb_sync.core.overrides.validate.validation import (
-    InvalidRuleError,
-    Proposal,
-    check_reason,
-    check_target,
-    check_value,
-)
+from configdb_sync.core.overrides.validate.ownership import Ownership
+from configdb_sync.core.overrides.validate.rules import Proposal
+from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_reason, check_target, check_value
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
 
@@ -52,8 +48,8 @@ class ApplyOptions:
 
     Attributes:
         replace_damaged: Replace the rules document if it is damaged, which discards the rules of all other owners.
-        strict_ownership: Require ``force`` to take over or cover another owner's rule, even with the same value.
-        check: Called with the rules that the file currently manages. It may raise an exception to reject the change.
+        ownership: What to do about another owner's rule on the same key.
+        check: Called with the current rules. It may raise an exception to reject the change.
         resolved_values: A cache of each entry's value by entry index. It is needed because a dry run precedes the real
             change, and a referenced file may be a pipe that can only be read once.
     """
@@ -62,14 +58,13 @@ class ApplyOptions:
     role: Names | None = None
     all_nodes: bool = False
     prune: bool = False
-    force: bool = False
     reason: str | None = None
     new_key: bool = False
     new_node: bool = False
     change_type: bool = False
     replace_damaged: bool = False
-    strict_ownership: bool = False
-    check: Callable[[Sequence[Rule]], None] = lambda _rules: None
+    ownership: Ownership = Ownership.SHARE
+    check: Callable[[RuleSet], None] = lambda _rule_set: None
     resolved_values: dict[int, tuple[Json, bool]] = field(default_factory=dict, repr=False)
 
 
@@ -107,15 +102,17 @@ def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: A
     def apply_to_rules(rule_set: RuleSet) -> list[Rule | Proposal]:
         nonlocal old_rule_set
         old_rule_set = rule_set
-        options.check([rule for rule in rule_set.rules if rule.manager == file.content.name])
+        options.check(rule_set)
         return file_edit.apply(rule_set, prune=options.prune)
 
-    def check_takeovers(change: Change) -> None:
-        if not options.force:
-            file_edit.check_takeovers(old_rule_set, change, is_strict=options.strict_ownership)
-
-    raw_addresses = editor.storage.list_raw_addresses(editor.inventory) if file.content.complete else ()
-    request = ChangeRequest("apply", apply_to_rules, options.reason, check_takeovers, options.replace_damaged)
+    request = ChangeRequest(
+        "apply",
+        apply_to_rules,
+        options.reason,
+        replace_damaged=options.replace_damaged,
+        ownership=options.ownership,
+        adopts_all=file.content.complete,
+    )
     result = editor.change(request)
     undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
     unmanaged_rules = file_edit.find_unmanaged(old_rule_set)
@@ -130,7 +127,7 @@ def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: A
         undeclared=undeclared_rules,
         expired_keys=expired_keys,
         unmanaged=unmanaged_rules,
-        raw=tuple(raw_addresses),
+        raw=tuple(leaf for leaf in old_rule_set.leaves if leaf.scope.is_level and file.content.complete),
         left_out=tuple(map(result.masker.mask_path, file.left_out)),
         has_differences=is_changed or (file.content.complete and has_other_rules),
     )
@@ -150,8 +147,7 @@ def _build_file_edit(
                 expired_keys.append(key)
                 # The node or secret that an expired entry refers to may no longer exist.
                 with suppress(UnknownNodeError, AmbiguousNodeError):
-                    is_temporary = True
-                    expiry_by_rule_id[_resolve_scope(editor, entry), key, is_temporary] = expires_at
+                    expiry_by_rule_id[RuleID(_resolve_scope(editor, entry), key, is_temporary=True)] = expires_at
                 continue
             proposals.append(_build_proposal(editor, file, index, options, key=key, expires_at=expires_at))
 

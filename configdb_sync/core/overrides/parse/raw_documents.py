@@ -1,43 +1,39 @@
-"""Edit values and raw overrides in ConfigDB directly, rather than through rules.
+"""Parse edits of ConfigDB's documents, as the ``config`` commands and ConfigDB's API make them.
 
-An edit is previewed, written and recorded in the history. The rules are then rendered again.
+In an environment that has been synced, each block of an overrides document becomes a rule. Any other environment has no
+rules, so its documents are written as they are.
 """
 
-import logging
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
-from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client import changes
+from configdb_sync.configdb.client.edits import has_key, replace_blocks, set_value
 from configdb_sync.configdb.client.model import (
     OVERRIDES,
-    VALUES,
     Definition,
     DocumentAddress,
     DocumentEdit,
     StoredEnvironment,
 )
-from configdb_sync.configdb.client.preview import PreviewClient
+from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Node, UnknownNodeError
-from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
-from configdb_sync.core.overrides.model.history_entries import BlockChange
-from configdb_sync.core.overrides.model.ledger import Ledger, compute_digest
-from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.model.rules import Rule
-from configdb_sync.core.overrides.parse.raw_warnings import Warnings, find_edit_warnings
-from configdb_sync.core.overrides.render.node_data import NodeData, RawAddress, RawOverride
-from configdb_sync.core.overrides.report.results import ChangeResult, OverrideStatus
-from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
-from configdb_sync.core.overrides.tracking.states import State
-from configdb_sync.core.overrides.validate import validation
+from configdb_sync.core.overrides.editor import OverrideEditor
+from configdb_sync.core.overrides.model.raw_documents import RawDocument
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.model.rules import Rule, Target
+from configdb_sync.core.overrides.plan.request import ChangeRequest
+from configdb_sync.core.overrides.render.rendering import find_base_block, get_block_value, get_blocks, render
+from configdb_sync.core.overrides.report.results import RawResult
+from configdb_sync.core.overrides.validate.raw_blocks import select_replaced_rules
+from configdb_sync.core.overrides.validate.rules import Proposal
+from configdb_sync.core.overrides.validate.values import check_no_mask, check_reason
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.errors import ConfigDBSyncError, SettingsError
-
-_LOG = logging.getLogger(__name__)
-_DocumentsByAddress = Mapping[DocumentAddress, dict[str, Json]]
+from configdb_sync.errors import SettingsError
 
 
 @dataclass(frozen=True)
@@ -46,32 +42,23 @@ class RawEdit:
 
     Attributes:
         kind: ``values`` or ``overrides``.
-        update: A function that takes the current document, without its rendered blocks, and returns the new document.
-            It is called more than once.
-        keys: Top-level keys whose state is reported even if they do not change.
+        update: A function that takes the current document and returns the new one. It may be called more than once.
+        named: See ``Proposal``. The state of these keys is reported even if they do not change.
+        released: The keys whose kept rules are removed. See ``Rule.is_kept``.
     """
 
     address: DocumentAddress
     kind: str
     update: Callable[[dict[str, Json]], dict[str, Json]]
-    keys: Collection[str] = ()
+    named: Collection[KeyPath] = ()
+    released: Collection[KeyPath] = ()
 
-
-@dataclass(frozen=True)
-class RawResult(ChangeResult):
-    """The outcome of changing values or raw overrides.
-
-    ``statuses`` contains the status of the raw overrides, and of any rules that are blocked by those overrides.
-    ``change`` is None if nothing changed, or if the environment has no ``bookkeeping`` data source in which to store
-    the history.
-
-    Attributes:
-        documents: Each document before and after the change, without its rendered blocks. The values are not masked.
-        notes: Messages for the user about the change.
-    """
-
-    documents: tuple[DocumentEdit, ...] = field(default=(), repr=False)
-    notes: tuple[str, ...] = ()
+    def apply(self, document: dict[str, Json]) -> DocumentEdit:
+        """Return a document before and after the edit. Raises ``SettingsError``."""
+        try:
+            return DocumentEdit(self.address, self.kind, document, self.update(document))
+        except SettingsError as error:
+            raise changes.add_location_to_error(error, self.address) from None
 
 
 class RawDocuments:
@@ -133,24 +120,53 @@ class RawDocuments:
             if any(node.levels[:depth] in paths for depth in range(len(node.levels) + 1))
         ]
 
-    def read(self, address: DocumentAddress, kind: str) -> tuple[dict[str, Json], dict[str, Json]]:
-        """Return a document in two parts: the directly written (raw) blocks, and the rendered blocks."""
-        return self._split_raw_and_rendered(
-            address, kind, changes.read_document(self.view.storage.client, address, kind)
+    def has_rules(self, address: DocumentAddress, kind: str) -> bool:
+        """Return whether a document's blocks are rules."""
+        is_synced = BOOKKEEPING_DATA_SOURCE in self.view.storage.definitions
+        return is_synced and kind == OVERRIDES and address.data_source != BOOKKEEPING_DATA_SOURCE
+
+    @cached_property
+    def rule_set(self) -> RuleSet:
+        """The stored rules."""
+        return self.view.storage.read_rules()
+
+    def read(self, address: DocumentAddress, kind: str) -> dict[str, Json]:
+        """Return a document as it was written, without the blocks that were rendered into it."""
+        if self.has_rules(address, kind):
+            return self._read_raw(address, self.rule_set).content
+        return changes.read_document(self.view.storage.client, address, kind)
+
+    def list_rules(self, address: DocumentAddress) -> list[Rule]:
+        """Return the rules of an overrides document, including those that have not been adopted yet."""
+        rule_set = self.rule_set
+        if self.has_rules(address, OVERRIDES) and self._read_raw(address, rule_set).edits:
+            rule_set = self.view.adopt(rule_set, [address.levels]).rule_set
+        return [rule for rule in rule_set.list_raw_rules(address.levels) if rule.data_source == address.data_source]
+
+    def _read_raw(self, address: DocumentAddress, rule_set: RuleSet) -> RawDocument:
+        [document] = self.view.storage.read_raw_documents(
+            rule_set, self.view.inventory, address.levels, [address.data_source]
         )
+        return document
 
-    def _split_raw_and_rendered(
-        self, address: DocumentAddress, kind: str, document: dict[str, Json]
-    ) -> tuple[dict[str, Json], dict[str, Json]]:
-        """Split a document into its raw blocks and its rendered blocks."""
-        ledger = self._read_ledger(address, kind) if document else Ledger()
-        rendered = {
-            key: block for key, block in document.items() if ledger.is_rendered(address.data_source, key, block)
-        }
-        return {key: block for key, block in document.items() if key not in rendered}, rendered
+    def add_parents(self, document: Document, address: DocumentAddress, kind: str, key: KeyPath) -> dict[str, Json]:
+        """Return a copy of a document with the parents that a nested key has on the nodes, so that it can be set.
 
-    def _read_ledger(self, address: DocumentAddress, kind: str) -> Ledger:
-        return self.view.storage.read_ledger(address.levels) if kind == OVERRIDES else Ledger()
+        A rule merges, so it needs only empty mappings, and the list if the key is an item of one. Any other block
+        replaces the inherited one, and needs all of its keys.
+        """
+        if not key[1:] or has_key(document, key[:-1]):
+            return dict(document)
+        if not self.has_rules(address, kind):
+            base = changes.read_without_overrides(self.view.storage.client, address)
+            return replace_blocks(document, {key[0]: document.get(key[0], base.get(key[0], ABSENT))})
+        for data in self.view.read_nodes(self.find_nodes([address.levels]), key[:1]):
+            blocks = get_blocks(render(data, self.rule_set, self.view.now).effective, key[0])
+            block = find_base_block(data, blocks, address.data_source, key[0])
+            for path in (key[:depth] for depth in range(len(key) - 1, 0, -1)):
+                if isinstance(parent := get_block_value(block, path), dict | list) and not has_key(document, path):
+                    return set_value(document, path, parent if isinstance(parent, list) else {})
+        return dict(document)
 
 
 class RawEditor(RawDocuments):
@@ -160,244 +176,64 @@ class RawEditor(RawDocuments):
         super().__init__(editor)
         self.editor = editor
 
-    def write(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
-        """Apply document edits and the rule changes in ``request``, and record them as one history entry.
-
-        ``edits`` may contain at most one edit per document. All changes are validated first, so nothing has been
-        written if ``SettingsError`` or ``DamagedRulesError`` is raised. If a write fails, the edits that were already
-        written are recorded in the history, the rules are left unchanged, and the error is raised.
-        """
+    def write(self, edits: Sequence[RawEdit], request: ChangeRequest, *, change_type: bool = False) -> RawResult:
+        """Apply document edits, at most one per document, together with ``request``. See ``OverrideEditor.change``."""
         editor = self.editor
-        validation.check_reason(request.reason)
         for edit in edits:
             if edit.kind == OVERRIDES:
                 check_not_bookkeeping(edit.address.data_source)
-            if edit.address.data_source != BOOKKEEPING_DATA_SOURCE and not editor.is_dry_run:
+            if edit.address.data_source != BOOKKEEPING_DATA_SOURCE:
                 editor.check_writable(edit.address.data_source)
-        result = self._preview(edits, request)
-        if editor.is_dry_run:
-            return result
-        editor.storage.store_converted_holds()
-        written_edits: list[DocumentEdit] = []
-        try:
-            for edit in edits:
-                written_edits.append(self._write_document(edit, request.reason))  # noqa: PERF401  # needed after a failure
-        except ConfigDBSyncError:
-            if written_edits:
-                self._change_rules_and_log_edits(
-                    written_edits, build_history_only_request(f"{request.action} (incomplete)", request.reason)
-                )
-            raise
-        recorded = self._record(written_edits, request)
-        keys = _collect_top_level_keys(edits, written_edits)
-        errors: tuple[ConfigDBSyncError, ...] = ()
-        if BOOKKEEPING_DATA_SOURCE in editor.storage.definitions:
-            node_data = editor.read_nodes(self._find_edited_nodes(written_edits), keys)
-            errors = editor.render_nodes(node_data, editor.storage.read_rules(), keys)
-        return replace(result, change=recorded.change, documents=tuple(written_edits), errors=recorded.errors + errors)
-
-    def record_write(
-        self, edit: DocumentEdit, old_rendered: Document, request: ChangeRequest
-    ) -> tuple[Warnings, tuple[ConfigDBSyncError, ...]]:
-        """Complete an edit that the ConfigDB server has stored for another tool, as ``write`` would.
-
-        ``old_rendered`` contains the rendered blocks that the document had before the edit. Returns the warnings, and
-        the errors for any nodes that could not be rendered.
-        """
-        editor, keys = self.editor, {*edit.before, *edit.after}
-        recorded = self._record([edit], request)
-        new_data = list(editor.read_nodes(self._find_edited_nodes([edit]), keys))
-        rule_set = editor.storage.read_rules()
-        errors = editor.render_nodes(new_data, rule_set, keys)
-
-        source, depth = edit.address.data_source, len(edit.address.levels)
-        old_document = {**old_rendered, **edit.before}
-        old_data = (data.with_document(source, depth, edit.kind, old_document) for data in new_data)
-        # Warnings show no values, so the masker need not know the secrets in the blocks that were not edited.
-        masker = editor.storage.load_masker(editor.base_masker, rule_set).with_secrets_in([edit.before, edit.after])
-        raw_overrides = _iter_raw_overrides(edit, edit.after)
-        result = self._assess(
-            [edit], raw_overrides, rule_set, keys, old_data=old_data, new_data=new_data, masker=masker
-        )
-        return result.warnings, recorded.errors + errors
-
-    def _record(self, written_edits: Sequence[DocumentEdit], request: ChangeRequest) -> ChangeResult:
-        """Apply ``request``, and record written edits in the history and in the status of the nodes' files."""
-        result = self._change_rules_and_log_edits(written_edits, request)
-        with log_tracking_errors():
-            files = [file for edit in written_edits for file in self._find_outdated_files(edit)]
-            if files and self.editor.access is not None:
-                self.editor.access.record_values(files)
-        return result
-
-    def _find_edited_nodes(self, edits: Iterable[DocumentEdit]) -> list[Node]:
-        return self.find_nodes(edit.address.levels for edit in edits)
-
-    def _find_outdated_files(self, edit: DocumentEdit) -> list[tuple[str, str]]:
-        """Return the ``(node ID, data source)`` of the files whose values a stored edit has changed."""
-        address, source = edit.address, edit.address.data_source
-        if edit.kind == OVERRIDES or not edit.changed_keys:
-            return []
-        nodes = self.find_nodes([address.levels])
-        if all(node.levels == address.levels for node in nodes):
-            return [(node.id, source) for node in nodes]
-        # A node inherits a value from a higher level only if it has no value of its own.
-        keys = {key[0] for key in edit.changed_keys}
-        old_view = self._build_preview({}, {address: edit.before})
-        old_and_new_data = zip(old_view.read_nodes(nodes, keys), self.view.read_nodes(nodes, keys), strict=True)
-        return [
-            (new.node.id, source)
-            for old, new in old_and_new_data
-            if not is_json_equal(old.values.get(source), new.values.get(source))
-        ]
-
-    def _write_document(self, edit: RawEdit, reason: str | None) -> DocumentEdit:
-        """Store one edit, and remove the written blocks from the node's ledger of rendered blocks."""
-        storage, address = self.editor.storage, edit.address
-        attempted_edits = []
-
-        def update(document: dict[str, Json]) -> dict[str, Json]:
-            raw_blocks, rendered_blocks = self._split_raw_and_rendered(address, edit.kind, document)
-            attempted_edits.append(_compute_document_edit(edit, raw_blocks))
-            return rendered_blocks | attempted_edits[-1].after
-
-        changes.update_document(storage.client, address, update, kind=edit.kind, reason=reason)
-        _LOG.debug("applied a raw edit to the %s of %s at %s", edit.kind, address.data_source, address.level_text)
-        # A raw block may be identical to the rendered block that it replaces. Update the ledger so that the new block
-        # is not mistaken for a rendered block.
-        final_edit = attempted_edits[-1]
-        ledger, keys = self._read_ledger(address, edit.kind), final_edit.after
-        if ledger.without_blocks(address.data_source, keys) != ledger:
-            storage.update_ledger(
-                address.levels, lambda old_ledger: old_ledger.without_blocks(address.data_source, keys)
-            )
-        return final_edit
-
-    def _change_rules_and_log_edits(
-        self, document_edits: Iterable[DocumentEdit], request: ChangeRequest, *, preview_only: bool = False
-    ) -> ChangeResult:
-        """Apply ``request``, and include the edited blocks in its history entry.
-
-        Nothing is recorded if the environment has no ``bookkeeping`` data source.
-        """
-        if BOOKKEEPING_DATA_SOURCE not in self.editor.storage.definitions:
-            return ChangeResult(None, (), (), {}, self.editor.base_masker)
-        blocks = [
-            block
-            for document_edit in document_edits
-            for block in list_block_changes(document_edit)
-            if block.data_source != BOOKKEEPING_DATA_SOURCE
-        ]
-        request = replace(request, blocks=(*request.blocks, *blocks), needs_preview=False)
-        return self.editor.change(request, preview_only=preview_only)
-
-    def _simulate_edits(self, edits: Iterable[RawEdit]) -> tuple[list[DocumentEdit], OverrideView]:
-        """Return the results of the edits without storing them, and a view that sees those results."""
-        document_edits = []
-        new_documents: dict[str, dict[DocumentAddress, dict[str, Json]]] = {VALUES: {}, OVERRIDES: {}}
-        ledgers: dict[LevelPath, Ledger] = {}
-        for edit in edits:
-            address = edit.address
-            raw_blocks, rendered_blocks = self.read(address, edit.kind)
-            document_edit = _compute_document_edit(edit, raw_blocks)
-            document_edits.append(document_edit)
-            new_documents[edit.kind][address] = rendered_blocks | document_edit.after
-            if rendered_blocks:
-                ledger = ledgers.get(address.levels) or self._read_ledger(address, edit.kind)
-                ledgers[address.levels] = ledger.without_blocks(address.data_source, document_edit.after)
-        new_documents[OVERRIDES] |= {
-            self.locate(levels, BOOKKEEPING_DATA_SOURCE): ledger.to_document() for levels, ledger in ledgers.items()
+        raw = {
+            edit.address: self._read_raw(edit.address, self.rule_set)
+            for edit in edits
+            if self.has_rules(edit.address, edit.kind)
         }
-        return document_edits, self._build_preview(new_documents[OVERRIDES], new_documents[VALUES])
-
-    def _build_preview(self, overrides: _DocumentsByAddress, values: _DocumentsByAddress) -> OverrideView:
-        """Return a view that sees the given documents instead of the stored ones."""
-        client = PreviewClient(self.editor.storage.client, overrides, values)
-        return replace(self.view, storage=replace(self.view.storage, client=client))
-
-    def _preview(self, edits: Sequence[RawEdit], request: ChangeRequest) -> RawResult:
-        """Return the result that ``write`` would have, without storing anything."""
-        editor = self.editor
-        document_edits, simulated_view = self._simulate_edits(edits)
-        change = self._change_rules_and_log_edits(document_edits, request, preview_only=True).change
-        rule_set = editor.storage.read_rules()
-        keys = _collect_top_level_keys(edits, document_edits)
-        nodes = self._find_edited_nodes(document_edits)
-        added_rules: set[Rule] = set()
-        if change:
-            # The request may also change rules, for example during an undo. Those rules can affect additional keys and
-            # nodes.
-            rule_set = rule_set.apply(change)
-            added_rules = set(change.added)
-            changed_rules = added_rules.union(change.removed)
-            keys |= {rule.key[0] for rule in changed_rules}
-            nodes = self._add_nodes_in_scope(nodes, changed_rules)
-
-        raw_overrides = [
-            override
-            for edit, document_edit in zip(edits, document_edits, strict=True)
-            for override in _iter_raw_overrides(document_edit, _collect_top_level_keys([edit], [document_edit]))
+        results = [
+            edit.apply(raw[edit.address].content if edit.address in raw else self.read(edit.address, edit.kind))
+            for edit in edits
         ]
-        old_data, new_data = editor.read_nodes(nodes, keys), list(simulated_view.read_nodes(nodes, keys))
-        result = self._assess(document_edits, raw_overrides, rule_set, keys, old_data=old_data, new_data=new_data)
-        return RawResult(
-            change,
-            tuple(status for status in result.statuses if _is_reported(status, added_rules)),
-            result.value_changes,
-            result.warnings,
-            result.masker,
-            covered=result.covered,
-            node_ids=frozenset(node.id for node in nodes),
-            documents=tuple(document_edits),
-        )
+        plain_edits = [result for result in results if result.address not in raw]
+        sources = {edit.address.data_source for edit in edits}
+        if BOOKKEEPING_DATA_SOURCE in sources or BOOKKEEPING_DATA_SOURCE not in editor.storage.definitions:
+            check_reason(request.reason)
+            for result in () if editor.is_dry_run else plain_edits:
+                changes.apply_edit(editor.storage.client, result, request.reason)
+            node_ids = frozenset(node.id for node in self.find_nodes(edit.address.levels for edit in edits))
+            return RawResult(
+                None, (), (), {}, editor.load_masker(NO_RULES), node_ids=node_ids, documents=tuple(results)
+            )
+        for result in plain_edits:
+            for key in result.changed_keys:
+                check_no_mask(key, get_value(result.after, key))
 
-    def _assess(
-        self,
-        edits: Sequence[DocumentEdit],
-        raw_overrides: Iterable[RawOverride],
-        rule_set: RuleSet,
-        keys: Collection[str],
-        *,
-        old_data: Iterable[NodeData],
-        new_data: Sequence[NodeData],
-        masker: Masker | None = None,
-    ) -> ChangeResult:
-        """Return the effect of edits on the nodes. All warnings of the commands and the ConfigDB API originate here."""
-        # An edit can restore or remove the values that identify a node, so a node may exist only before or only after
-        # the edit.
-        old_data_by_levels = {data.node.levels: data for data in old_data}
-        old_and_new_data = ((old_data_by_levels.get(data.node.levels, data), data) for data in new_data)
-        # A raw override can block any rule on its top-level key, so all of those are previewed.
-        related_rules = {rule for rule in rule_set.rules if rule.key[0] in keys}
-        result = self.editor.preview(rule_set, related_rules, old_and_new_data, raw_overrides, masker)
-        return replace(result, warnings=find_edit_warnings(edits, new_data, result))
+        def edit_rules(rule_set: RuleSet) -> list[Rule | Proposal]:
+            replaced: set[Rule] = set()
+            proposals = []
+            for edit in (edit for edit in edits if edit.address in raw):
+                # Another master may have changed the rules since the document was read.
+                document = (
+                    raw[edit.address]
+                    if rule_set.revision == self.rule_set.revision
+                    else self._read_raw(edit.address, rule_set)
+                )
+                result, keys = edit.apply(document.content), [*edit.named, *edit.released]
+                blocks = {key[0]: result.after.get(key[0], ABSENT) for key in keys} | result.changed_blocks
+                replaced |= select_replaced_rules(rule_set, document, blocks, keys)
+                for key, block in replace_blocks({}, blocks).items():
+                    rule = document.build_rule(key, block, editor.author, editor.now, request.reason)
+                    named = [path for path in edit.named if path[0] == key]
+                    proposals.append(Proposal(rule, new_key=True, change_type=change_type, named=named))
+            return [*(rule for rule in request.edit(rule_set) if rule not in replaced), *proposals]
 
-    def _add_nodes_in_scope(self, nodes: Iterable[Node], rules: Iterable[Rule]) -> list[Node]:
-        """Return ``nodes`` plus the nodes that ``rules`` apply to, in inventory order."""
-        all_nodes = self.view.inventory.nodes
-        selected_nodes = set(nodes)
-        for scope in {rule.scope for rule in rules}:
-            selected_nodes.update(filter(scope.matches, all_nodes))
-        return [node for node in all_nodes if node in selected_nodes]
-
-
-def _iter_raw_overrides(edit: DocumentEdit, keys: Iterable[str]) -> Iterator[RawOverride]:
-    """Yield the raw overrides of these top-level keys that exist after an edit."""
-    for key in sorted(keys) if edit.kind == OVERRIDES else ():
-        if key in edit.after:
-            yield RawOverride(RawAddress(edit.address.data_source, edit.address.levels, key), edit.after[key])
-
-
-def _is_reported(status: OverrideStatus, added_rules: Collection[Rule]) -> bool:
-    """Return whether to include an override in the result. Raw overrides, new rules and blocked rules are included."""
-    if isinstance(status.override, RawOverride) or status.override in added_rules:
-        return True
-    return any(node_state.state is State.BLOCKED for node_state in status.nodes.values())
-
-
-def build_history_only_request(action: str, reason: str | None) -> ChangeRequest:
-    """Return a request that adds a history entry without changing any rules."""
-    return ChangeRequest(action, lambda current: current.rules, reason)
+        discarded = [
+            Target(document.scope, key, document.data_source)
+            for result in results
+            if (document := raw.get(result.address))
+            for key in document.edits.keys() & result.changed_blocks
+        ]
+        change = editor.change(replace(request, edit=edit_rules, values=plain_edits, discarded=discarded))
+        return RawResult(**vars(change), documents=tuple(results))
 
 
 def check_not_bookkeeping(data_source: str | None) -> None:
@@ -408,27 +244,3 @@ def check_not_bookkeeping(data_source: str | None) -> None:
             hint="see the rules with `configdb-sync override list`, and their changes with"
             " `configdb-sync history list`",
         )
-
-
-def list_block_changes(edit: DocumentEdit) -> list[BlockChange]:
-    """Return a ``BlockChange`` for each top-level key that an edit changes, for recording in the history."""
-    source, levels = edit.address.data_source, edit.address.levels
-    return [
-        BlockChange(source, levels, edit.kind, key, compute_digest(before), compute_digest(after))
-        for key in edit.before | edit.after
-        if not is_json_equal(before := edit.before.get(key, ABSENT), after := edit.after.get(key, ABSENT))
-    ]
-
-
-def _compute_document_edit(edit: RawEdit, document: dict[str, Json]) -> DocumentEdit:
-    try:
-        return DocumentEdit(edit.address, edit.kind, document, edit.update(document))
-    except SettingsError as error:
-        raise changes.add_location_to_error(error, edit.address) from None
-
-
-def _collect_top_level_keys(edits: Iterable[RawEdit], document_edits: Iterable[DocumentEdit]) -> set[str]:
-    """Return the top-level keys that the edits specify or change."""
-    return {key for edit in edits for key in edit.keys} | {
-        leaf[0] for document_edit in document_edits for leaf in document_edit.changed_keys
-    }

@@ -9,24 +9,20 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import combinations
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.configdb.client import changes, edits
+from configdb_sync.configdb.client import edits
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
-from configdb_sync.core.inventory.keys import is_overlapping, suggest_keys
-from configdb_sync.core.overrides.parse.raw_documents import (
-    RawDocuments,
-    RawEdit,
-    RawEditor,
-    RawResult,
-    build_history_only_request,
-    check_not_bookkeeping,
-)
+from configdb_sync.core.inventory.keys import is_overlapping, is_prefix, suggest_keys
+from configdb_sync.core.overrides.model.rules import iter_rule_leaves
+from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEdit, RawEditor, check_not_bookkeeping
+from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
-from configdb_sync.core.overrides.render.rendering import find_base_block, get_blocks
-from configdb_sync.core.overrides.validate.validation import TypeMismatchError, UnknownKeyError, convert_value
+from configdb_sync.core.overrides.report.results import RawResult
+from configdb_sync.core.overrides.validate.rules import UnknownKeyError
+from configdb_sync.core.overrides.validate.values import TypeMismatchError, convert_value
 from configdb_sync.errors import SettingsError
 
 _SET_ACTIONS = {VALUES: "config set", OVERRIDES: "config override"}
@@ -52,35 +48,18 @@ def replace_documents(
     kind: str,
     content: Json,
     *,
+    change_type: bool = False,
     reason: str | None = None,
 ) -> RawResult:
-    """Replace the values, or all raw overrides, of a data source.
-
-    A block that is identical to the currently rendered block is not stored as a raw override. Reading a document and
-    writing it back therefore does not turn rules into raw overrides.
-    """
+    """Replace the values, or all raw overrides, of a data source."""
     check_not_bookkeeping(data_source)
     if not isinstance(content, dict):
         raise SettingsError(
             "the content of a data source must be a mapping", hint="pass `key`, or give a JSON or YAML mapping"
         )
 
-    def update(address: DocumentAddress, _: Document) -> dict[str, Json]:
-        _, rendered_blocks = documents.read(address, kind) if kind == OVERRIDES else ({}, {})
-        return {
-            key: block for key, block in content.items() if not is_json_equal(block, rendered_blocks.get(key, ABSENT))
-        }
-
-    addresses = [documents.locate(levels, data_source) for levels in level_paths]
-    raw_edits = [RawEdit(address, kind, partial(update, address), tuple(content)) for address in addresses]
-    result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason))
-    skipped_keys = [key for key in content if any(key not in document.after for document in result.documents)]
-    notes = [
-        f"{format_key([key])} was not stored as a raw override, because a rule already sets the same value. That rule"
-        " still controls the key."
-        for key in skipped_keys
-    ]
-    return replace(result, notes=(*result.notes, *notes))
+    raw_edits = [RawEdit(documents.locate(levels, data_source), kind, lambda _: content) for levels in level_paths]
+    return documents.write(raw_edits, ChangeRequest(_SET_ACTIONS[kind], reason=reason), change_type=change_type)
 
 
 def set_keys(
@@ -114,9 +93,6 @@ def set_keys(
         if source is None:
             source = _find_common_source(documents, node_data, key)
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
-        if kind == OVERRIDES and len(key) > 1 and not node_data:
-            # Otherwise, the warnings name the frozen keys, which they find by comparing with each node's values.
-            notes.append(f"ConfigDB replaces entire top-level keys, so the rest of {format_key(key[:1])} is frozen.")
         for levels in level_paths:
             address = documents.locate(levels, source)
             replaced_values = _find_values_to_replace(documents, node_data, levels, source, key, new_key=new_key)
@@ -127,17 +103,11 @@ def set_keys(
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
         for key, value in new_values[address].items():
-            base = _read_base_document(documents, address, key)
-            if kind == OVERRIDES and len(key) > 1 and key[0] not in {*document, *base}:
-                _check_nothing_is_dropped(node_data, address, key)
-            document = edits.set_value(document, base, key, value)
+            document = edits.set_value(documents.add_parents(document, address, kind, key), key, value)
         return document
 
-    raw_edits = [
-        RawEdit(address, kind, partial(update, address), {key[0] for key in new_values[address]})
-        for address in new_values
-    ]
-    result = documents.write(raw_edits, build_history_only_request(_SET_ACTIONS[kind], reason))
+    raw_edits = [RawEdit(address, kind, partial(update, address), new_values[address]) for address in new_values]
+    result = documents.write(raw_edits, ChangeRequest(_SET_ACTIONS[kind], reason=reason), change_type=change_type)
     return replace(result, notes=(*dict.fromkeys(notes), *result.notes))
 
 
@@ -174,7 +144,7 @@ def delete_value(
 ) -> RawResult:
     """Delete a key from a level's values, or delete all values if ``key`` is None. Raises ``NoSuchKeyError``."""
     edit = RawEdit(address, VALUES, lambda document: {} if key is None else edits.remove_key(document, key))
-    return documents.write([edit], build_history_only_request("config del", reason))
+    return documents.write([edit], ChangeRequest("config del", reason=reason))
 
 
 def remove_overrides(
@@ -195,95 +165,60 @@ def remove_overrides(
     _check_keys_do_not_overlap(keys)
     sources = sorted(documents.view.storage.data_sources) if data_source is None else [data_source]
     addresses = [documents.locate(levels, source) for source in sources for levels in level_paths]
-    stored_blocks = {address: documents.read(address, OVERRIDES) for address in addresses}
+    overridden = {address: _list_overridden_keys(documents, address) for address in addresses}
     keys_by_address: dict[DocumentAddress, list[KeyPath]] = defaultdict(list)
     for key in keys:
-        for address in _find_overriding_documents(documents, stored_blocks, key):
-            keys_by_address[address].append(key)
+        matches = {address: [path for path in paths if is_prefix(key, path)] for address, paths in overridden.items()}
+        found_sources = sorted({address.data_source for address, paths in matches.items() if paths})
+        if len(found_sources) > 1:
+            message = f"{format_key(key)} is overridden in {' and '.join(found_sources)}"
+            raise SettingsError(message, hint="choose one with `data_source`")
+        if not found_sources:
+            raise _build_not_overridden_error(documents, overridden, key)
+        for address, paths in matches.items():
+            keys_by_address[address] += paths if key[1:] else dict.fromkeys(path[:1] for path in paths)
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
-        for key in keys_by_address[address]:
-            document = _without_override(documents, address, document, key)
+        rules = documents.list_rules(address)
+        # The copy that the upgrade has pinned stays in the document, so that it remains a copy if it is sent again.
+        for key in {*keys_by_address[address]} - {rule.key for rule in rules if rule.is_kept and rule.key[1:]}:
+            others = [path for path in overridden[address] if path[0] == key[0] and path[1:]]
+            # A block goes together with its last pinned key.
+            removed = key if key[1:] and {*others} - {*keys_by_address[address]} else key[:1]
+            document = edits.remove_key(document, removed) if edits.has_key(document, removed) else document
         return document
 
-    raw_edits = [RawEdit(address, OVERRIDES, partial(update, address)) for address in keys_by_address]
-    return documents.write(raw_edits, build_history_only_request("config rm-override", reason))
+    raw_edits = [
+        RawEdit(address, OVERRIDES, partial(update, address), released=paths)
+        for address, paths in keys_by_address.items()
+        if paths
+    ]
+    return documents.write(raw_edits, ChangeRequest("config rm-override", reason=reason))
 
 
-def _find_overriding_documents(
-    documents: RawDocuments, stored_blocks: Mapping[DocumentAddress, tuple[Document, Document]], key: KeyPath
-) -> list[DocumentAddress]:
-    """Return the addresses of the documents that contain a raw override of ``key``.
+def _list_overridden_keys(documents: RawDocuments, address: DocumentAddress) -> list[KeyPath]:
+    """Return the top-level keys of an overrides document, followed by the keys that its rules set."""
+    leaves = iter_rule_leaves(documents.list_rules(address))
+    return list(
+        dict.fromkeys([*((key,) for key in documents.read(address, OVERRIDES)), *(leaf.key for leaf in leaves)])
+    )
 
-    ``stored_blocks`` maps each candidate address to the document's raw blocks and rendered blocks.
-    """
-    addresses, errors = [], []
-    for address, (raw_blocks, _) in stored_blocks.items():
-        try:
-            _without_override(documents, address, raw_blocks, key)
-            addresses.append(address)
-        except edits.NotOverriddenError as error:
-            errors.append(changes.add_location_to_error(error, address))
-    key_text, sources = format_key(key), sorted({address.data_source for address in addresses})
-    if len(sources) > 1:
-        raise SettingsError(
-            f"{key_text} is overridden in {' and '.join(sources)}", hint="choose one with `data_source`"
-        )
-    if addresses:
-        return addresses
-    if any(rendered and edits.has_key(rendered, key[:1]) for _, rendered in stored_blocks.values()):
-        raise edits.NotOverriddenError(
-            f"{format_key(key[:1]) or 'the data source'} is overridden by a rule, not by a raw override",
+
+def _build_not_overridden_error(
+    documents: RawDocuments, overridden: Mapping[DocumentAddress, Sequence[KeyPath]], key: KeyPath
+) -> edits.NotOverriddenError:
+    nodes = documents.find_nodes(address.levels for address in overridden)
+    rules = (rule for rule in documents.rule_set.leaves if not rule.scope.is_level and is_overlapping(rule.key, key))
+    if key and any(rule.scope.matches(node) for rule in rules for node in nodes):
+        return edits.NotOverriddenError(
+            f"{format_key(key)} is overridden by a rule, not by a raw override",
             hint="remove the rule, for example with `configdb-sync override unset KEY --node NODE`",
         )
-    if len({address.data_source for address in stored_blocks}) == 1:
-        raise errors[0]
-    raise edits.NotOverriddenError(f"{key_text} has no raw override at that level", hint=edits.LIST_OVERRIDES_HINT)
-
-
-def _without_override(
-    documents: RawDocuments, address: DocumentAddress, raw_blocks: Document, key: KeyPath
-) -> dict[str, Json]:
-    """Return ``raw_blocks`` without the override of ``key``. Raises ``NotOverriddenError`` if there is none."""
-    if key:
-        return edits.remove_override(
-            raw_blocks, _read_base_document(documents, address, key) if key[0] in raw_blocks else {}, key
-        )
-    if not raw_blocks:
-        raise edits.NotOverriddenError("there are no raw overrides at that level", hint=edits.LIST_OVERRIDES_HINT)
-    return {}
-
-
-def _read_base_document(documents: RawDocuments, address: DocumentAddress, key: KeyPath) -> Document:
-    """Return the document from which to copy the rest of the block when a nested key is set.
-
-    The document excludes values that were rendered from rules.
-    """
-    if len(key) == 1:
-        return {}
-    if address.innermost:
-        for data in documents.view.read_nodes(documents.find_nodes([address.levels]), key[:1]):
-            if key[0] in data.base.get(address.data_source, {}):
-                return data.base[address.data_source]
-            # Start from another data source's block, so that a partial mapping does not hide the complete mapping.
-            blocks = get_blocks(data.compute_effective(data.inherited), key[0])
-            blocks.pop(address.data_source, None)
-            block = find_base_block(data, blocks, address.data_source, key[0])
-            if block is not ABSENT:
-                return {key[0]: block}
-    return changes.read_without_overrides(documents.view.storage.client, address)
-
-
-def _check_nothing_is_dropped(node_data: Iterable[NodeData], address: DocumentAddress, key: KeyPath) -> None:
-    """Raise ``SettingsError`` if overriding a nested ``key`` would remove the rest of its block from any node."""
-    for data in node_data:
-        is_below = data.node.levels[: len(address.levels)] == address.levels
-        if is_below and key[0] in data.values.get(address.data_source, {}):
-            raise SettingsError(
-                f"a raw override of {format_key(key)} at {address.level_text} would hide every other key in"
-                f" {format_key(key[:1])} from the nodes, because ConfigDB replaces entire top-level keys",
-                hint="give the whole top-level key, or use `configdb-sync override set KEY=VALUE --all`",
-            )
+    names = format_names(dict.fromkeys(format_key(path) for paths in overridden.values() for path in paths))
+    return edits.NotOverriddenError(
+        f"{format_key(key) or 'the data source'} has no raw override at that level",
+        hint=f"overridden keys: {names}" if names else edits.LIST_OVERRIDES_HINT,
+    )
 
 
 def _check_keys_do_not_overlap(keys: Iterable[KeyPath]) -> None:

@@ -19,7 +19,7 @@ This module performs no I/O.
 """
 
 import logging
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime
 
@@ -32,7 +32,7 @@ from configdb_sync.core.inventory.keys import get_value, is_prefix, iter_leaves,
 from configdb_sync.core.overrides.model.failures import ChangedLeaf, ChangedValue, FailedChange, Failure
 from configdb_sync.core.overrides.model.holds import Hold, HoldSummary, apply_holds, select_overlapping
 from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.model.rules import ALL_NODES, Override
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule
 from configdb_sync.core.overrides.options.service_options import strip_ensure_present
 from configdb_sync.core.overrides.render.hold_copies import group_copies, select_copies, sort_ids
 from configdb_sync.core.overrides.render.node_data import NodeData
@@ -90,7 +90,7 @@ class HoldEditor:
             old = render_overrides(data, self._find_previous(node_id, keys[node_id]))
             new = render(data, replace(self.rule_set, holds=() if is_retry else failed_holds), self._deployed.now)
             # The digest of a mapping also changes with a rule inside it, so the plan may list unchanged overrides.
-            differing_keys = {override.key for override in {*old.used_overrides} ^ {*new.used_overrides}}
+            differing_keys = {override.key for override in {*old.used_rules} ^ {*new.used_rules}}
             for key in sorted(differing_keys.intersection(keys[node_id])):
                 changed_keys.add(key)
                 values += _iter_changed_values(key, old, new, self._masker)
@@ -192,24 +192,6 @@ class HoldEditor:
         if not has_deployed_nodes:
             self.rule_set = replace(self.rule_set, holds=self._list_failed_holds(), rollout_values=())
 
-    def confirm(self, healthy_ids: Collection[str], has_recovered: Callable[[str], bool]) -> None:
-        """Free the healthy nodes on which Fuel has deployed a raw override that cannot be held, as if they had passed.
-
-        ``has_recovered`` makes a closer check of a node on which a value failed, given its ID.
-        """
-        # If the value failed outside a rollout, the deployment that the tracker shows is the one that failed.
-        tried_keys = {key for hold in self.rule_set.holds if hold.rollout_id for key in hold.keys}
-        passed_ids = []
-        for node_id in self._nodes.keys() & healthy_ids:
-            held = self._renderings[node_id].held
-            if held.causes and held.causes.keys() <= tried_keys.intersection(raw.key for raw in held.unstoppable):
-                has_failed = any(node_id in failure.node_ids for failure in held.failures)
-                if self._is_deployed(node_id) and (not has_failed or has_recovered(node_id)):
-                    passed_ids.append(node_id)
-        self.admit(passed_ids, is_retry=True)
-        self._forget_passed_values(passed_ids)
-        self.update()
-
     def _set_holds(self, holds: Iterable[Hold]) -> None:
         self.rule_set = replace(self.rule_set, holds=tuple(holds))
 
@@ -238,8 +220,8 @@ class HoldEditor:
         """Return whether a hold belongs to a running rollout, or keeps a change from an existing or a future node."""
         is_running = any(overlaps_any(value.key, hold.keys) for value in self.rule_set.rollout_values)
         # The only nodes in a rule's scope may have been deleted, and their replacements must not get a failed value.
-        rules = filter(self.rule_set.is_unproven, select_overlapping(self.rule_set.rules, hold.keys))
-        is_vacant = any(not any(rule.applies_to(data.node) for data in self._nodes.values()) for rule in rules)
+        rules = filter(self.rule_set.is_unproven, select_overlapping(self.rule_set.leaves, hold.keys))
+        is_vacant = any(not any(rule.scope.matches(data.node) for data in self._nodes.values()) for rule in rules)
         return is_running or is_vacant or bool(self._list_waiting_keys(hold))
 
     def _is_free(self, node_id: str, keys: Collection[KeyPath]) -> bool:
@@ -266,9 +248,9 @@ class HoldEditor:
     def _render_in_use(self, node_id: str, keys: Collection[KeyPath]) -> Rendering:
         return self._deployed.render_in_use(self._nodes[node_id], keys, self.rule_set.failures)
 
-    def _find_previous(self, node_id: str, keys: Collection[KeyPath]) -> set[Override]:
+    def _find_previous(self, node_id: str, keys: Collection[KeyPath]) -> set[Rule]:
         """Return the overrides that a node keeps if ``keys`` are held. An existing hold outranks the tracker."""
-        in_use = self._render_in_use(node_id, keys).used_overrides
+        in_use = self._render_in_use(node_id, keys).used_rules
         return select_overlapping(apply_holds(in_use, self.rule_set.holds, self._nodes[node_id].node), keys)
 
     def _add_hold(self, keys: Collection[KeyPath], rollout_id: str = "") -> None:
@@ -294,7 +276,7 @@ class HoldEditor:
         if not node_ids:
             return hold
         copies = {node_id: select_copies(hold.get_copies(data.node), data) for node_id, data in self._nodes.items()}
-        copies |= {node_id: {*self._render_in_use(node_id, hold.keys).used_overrides} for node_id in node_ids}
+        copies |= {node_id: {*self._render_in_use(node_id, hold.keys).used_rules} for node_id in node_ids}
         free_ids = sort_ids({*hold.free_ids} - {*node_ids})
         return replace(hold, copies=group_copies(copies, self._nodes, self.rule_set, hold.copies[0]), free_ids=free_ids)
 
@@ -327,8 +309,7 @@ class HoldEditor:
     def _omit_kept(self, node_id: str, digests: Mapping[KeyPath, str]) -> dict[KeyPath, str]:
         """Omit the keys that have the digest which the node keeps. Deploying them is a repair, and not a change."""
         rendering = self._renderings[node_id]
-        unstoppable_keys = {raw.key for raw in rendering.held.unstoppable}
-        kept = {(key, rendering.digests.get(key, NO_OVERRIDE)) for key in digests.keys() - unstoppable_keys}
+        kept = {(key, rendering.digests.get(key, NO_OVERRIDE)) for key in digests}
         return dict(digests.items() - kept)
 
     def _list_abandoned(self, change: FailedChange) -> list[ChangedValue]:
@@ -380,14 +361,13 @@ def _iter_changed_values(key: KeyPath, old: Rendering, new: Rendering, masker: M
             return
 
 
-def may_need_update(rule_set: RuleSet, read_raw: Callable[[], Iterable[Override]], now: datetime) -> bool:
+def may_need_update(rule_set: RuleSet, now: datetime) -> bool:
     """Return whether a sync must update the holds first. This is a quick test that does not read any node.
 
-    A failed value can come and go without a command, when a rule expires or another tool writes to an external
-    ConfigDB. ``read_raw`` returns the environment's raw overrides.
+    A failed value can come and go without a command, when a rule expires.
     """
     if rule_set.holds or not rule_set.failures:
         return bool(rule_set.holds)
-    values, overrides = rule_set.unproven_values, [*rule_set.list_possible_rules(now), *read_raw()]
+    values, overrides = rule_set.unproven_values, rule_set.list_possible_rules(now)
     removed_keys = {value.key for value in values if value.removed_scope} - {override.key for override in overrides}
     return any(map(rule_set.is_unproven, overrides)) or bool(removed_keys)

@@ -1,11 +1,13 @@
-"""Collect the value changes and warnings for ``OverrideEditor.preview``. This module performs no I/O."""
+"""Collect the value changes and warnings for the preview of a change. This module performs no I/O."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.common.wording import format_names
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.configdb.client.model import DocumentEdit
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
@@ -14,9 +16,10 @@ from configdb_sync.core.overrides.options.service_options import find_changed_ke
 from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.overrides.render.node_data import Documents
 from configdb_sync.core.overrides.render.rendering import Rendering
-from configdb_sync.core.overrides.report.results import ValueChange
+from configdb_sync.core.overrides.report.results import ChangeResult, ValueChange
 from configdb_sync.core.overrides.report.warnings import (
     OverrideWarning,
+    WarningKind,
     find_blocking_entry_warnings,
     find_gap_warnings,
     find_globals_input_warnings,
@@ -25,6 +28,7 @@ from configdb_sync.core.overrides.report.warnings import (
     find_service_warnings,
     find_state_warnings,
 )
+from configdb_sync.core.overrides.tracking.states import State
 
 
 class ValueChanges:
@@ -105,6 +109,43 @@ def iter_node_warnings(before: Documents, rendering: Rendering, reported_rules: 
     yield from dict.fromkeys(find_gap_warnings(rendering, rules_on_node))
     data = rendering.data
     yield from find_globals_input_warnings(before, rendering.effective, data.globals_keys, data.globals_copies)
+
+
+def find_value_warnings(
+    edits: Iterable[DocumentEdit], rendering: Rendering, masker: Masker
+) -> Iterator[OverrideWarning]:
+    """Yield warnings if edited values are hidden from a node, or will be replaced by the next sync."""
+    for edit in edits:
+        source = edit.address.data_source
+        if edit.address.innermost:
+            message = "the next sync overwrites this edit with the values from the node's file"
+            yield OverrideWarning(WarningKind.NO_EFFECT, (), message)
+        values = {key: value for key in edit.changed_keys if (value := get_value(edit.after, key)) is not ABSENT}
+        document = rendering.effective.get(source, {})
+        if keys := [
+            masker.mask_path(key) for key in values if not is_json_equal(get_value(document, key), values[key])
+        ]:
+            message = (
+                f"an override or a more specific level shadows {format_names(map(format_key, keys))} in the values of"
+                f" {source} at {edit.address.level_text}"
+            )
+            yield OverrideWarning(WarningKind.SHADOWED, keys[0], message)
+
+
+def find_status_warnings(result: ChangeResult) -> dict[OverrideWarning, list[str]]:
+    """Return a warning for each written rule that some nodes do not get, for an interface that shows no states."""
+    warnings: dict[OverrideWarning, list[str]] = {}
+    for status in result.statuses:
+        for state, node_ids in status.group_nodes().items():
+            if state.state in {State.BLOCKED, State.SHADOWED}:
+                warnings[OverrideWarning(WarningKind(state.state), status.key, f"{status.override} is {state}")] = (
+                    node_ids
+                )
+        if not status.nodes:
+            warnings[
+                OverrideWarning(WarningKind.ORPHANED, status.key, f"{status.override} applies to no known node")
+            ] = []
+    return warnings
 
 
 def find_covered_rules(rules: Iterable[Rule], rule_set: RuleSet, now: datetime) -> dict[Rule, Rule]:

@@ -1,18 +1,21 @@
-"""The input for rendering a node: its base values, its Hiera hierarchy and its current overrides."""
+"""The input for rendering a node: its base values, its Hiera hierarchy and its stored overrides."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property, lru_cache
+from functools import lru_cache
 from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
-from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import is_caller_specific
-from configdb_sync.configdb.client.model import VALUES, TaggedDocument
+from configdb_sync.configdb.client.level_merge import merge_levels
+from configdb_sync.configdb.client.model import DocumentEdit, TaggedDocument
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.model.ledger import CopiedValue, KeyDigest, Ledger, compute_digest
+from configdb_sync.core.overrides.model.ledger import CopiedValue, KeyDigest, Ledger
+from configdb_sync.core.overrides.model.raw_documents import find_outside_edits
+from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.render.derived_values import (
     DERIVED_KEYS,
     GLOBALS,
@@ -26,72 +29,6 @@ type Documents = Mapping[str, Document]
 
 type LevelDocuments = Sequence[tuple[Document, Document]]
 """The (values, overrides) pairs of one data source at consecutive levels, ending with the node's level."""
-
-
-class RawAddress(NamedTuple):
-    """The location of a raw override. ``key`` is a top-level key, and empty ``levels`` mean the environment."""
-
-    data_source: str
-    levels: LevelPath
-    key: str
-
-    @property
-    def location(self) -> str:
-        """The data source and level, formatted for messages: ``in astute at /nodes/2/``."""
-        return f"in {self.data_source} at {format_level_path(self.levels)}"
-
-
-@dataclass(frozen=True, eq=False)
-class RawOverride:
-    """An override that was written to ConfigDB directly. It replaces an entire top-level key.
-
-    Equality depends only on the address and the value. The properties match those of ``Rule``.
-
-    Attributes:
-        hidden_by: The more specific level that hides this override on the node, if any.
-        needs_rendering: Whether the override takes effect only if it is copied to the node's level. This is the case if
-            a more specific level has a value for the key, because ConfigDB prefers the more specific level.
-    """
-
-    address: RawAddress
-    value: Json = field(repr=False)
-    hidden_by: LevelPath | None = None
-    needs_rendering: bool = False
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, RawOverride) and (self.address, self.digest) == (other.address, other.digest)
-
-    def __hash__(self) -> int:
-        return hash(self.address)
-
-    @cached_property
-    def digest(self) -> str:
-        """The digest of the value."""
-        return compute_digest(self.value)
-
-    @property
-    def id(self) -> RawAddress:
-        """An alias of ``address``."""
-        return self.address
-
-    @property
-    def data_source(self) -> str:
-        """The data source of the address."""
-        return self.address.data_source
-
-    @property
-    def key(self) -> KeyPath:
-        """The top-level key as a key path."""
-        return (self.address.key,)
-
-    @property
-    def target(self) -> Json:
-        """An alias of ``value``."""
-        return self.value
-
-    def applies_to(self, node: Node) -> bool:
-        """Return whether the override is stored at a node's level or above it."""
-        return node.levels[: len(self.address.levels)] == self.address.levels
 
 
 class HidingBlock(NamedTuple):
@@ -114,7 +51,8 @@ class NodeData:
         hierarchy: The data sources that every lookup reads, highest priority first.
         values: The values without overrides, for every data source that the node may have.
         rendered: The stored blocks that the previous rendering produced.
-        raw: The raw overrides at the node's level and above it.
+        foreign: The other blocks at the node's level, which another tool has stored. Rendering leaves them alone.
+        raw_sources: The data sources in which a raw override has each top-level key. ``render_overrides`` sets this.
         keys: The top-level keys that the data is restricted to, or None if the data is complete.
         gaps: Additional sources that Hiera may read. Their positions are relative to ``hierarchy``.
         missing_types: The Puppet resource types of services that are not on the node. See ``node_services``.
@@ -135,7 +73,7 @@ class NodeData:
     hierarchy: tuple[str, ...]
     values: Documents = field(repr=False)
     rendered: Documents = field(default_factory=dict, repr=False)
-    raw: tuple[RawOverride, ...] = ()
+    foreign: Documents = field(default_factory=dict, repr=False)
     ledger: Ledger = field(default_factory=Ledger, repr=False)
     keys: Collection[str] | None = None
     gaps: tuple[HierarchyGap, ...] = ()
@@ -143,6 +81,7 @@ class NodeData:
     last_synced: frozenset[KeyDigest] | None = field(default=None, repr=False)
     hiding_blocks: tuple[HidingBlock, ...] = field(default=(), repr=False)
     globals_keys: frozenset[str] | None = field(default=None, repr=False)
+    raw_sources: Mapping[str, Collection[str]] = field(default_factory=dict, repr=False)
     stored_overrides: Mapping[str, TaggedDocument] = field(default_factory=dict, repr=False, compare=False)
     stored_ledger: tuple[str, str | None] = field(default=("{}", None), repr=False, compare=False)
     level_documents: Mapping[str, LevelDocuments] = field(default_factory=dict, repr=False, compare=False)
@@ -168,41 +107,21 @@ class NodeData:
         *,
         gaps: tuple[HierarchyGap, ...] = (),
         missing_types: frozenset[str] = frozenset(),
-        can_render: bool = True,
     ) -> NodeData:
-        """Separate a node's stored documents into values, rendered blocks and raw overrides.
+        """Separate a node's stored documents into values, rendered blocks and foreign blocks.
 
         If ``keys`` is given, only those top-level keys are included. This is safe because rules on different top-level
         keys are independent.
-
-        ConfigDB prefers a node's value to an environment-wide raw override, so rendering normally copies the override
-        to the node's level. Pass ``can_render=False`` if the environment does not support rendering. The override is
-        then marked as hidden by the node's value.
         """
-        values: dict[str, dict[str, Json]] = {source: {} for source in documents}
         rendered: dict[str, dict[str, Json]] = {}
-        raw_overrides = []
+        foreign: dict[str, dict[str, Json]] = {}
         filtered_documents = {
             source: [(_filter_keys(first, keys), _filter_keys(second, keys)) for first, second in pairs]
             for source, pairs in documents.items()
         }
-        for source, level_documents in filtered_documents.items():
-            deepest_levels: dict[str, LevelPath] = {}
-            for levels_above_node, (level_values, level_overrides) in enumerate(reversed(level_documents)):
-                levels = node.levels[: len(node.levels) - levels_above_node]
-                for key, block in level_overrides.items():
-                    if levels_above_node == 0 and ledger.is_rendered(source, key, block):
-                        rendered.setdefault(source, {})[key] = block
-                    else:
-                        address = RawAddress(source, levels, key)
-                        raw_overrides.append(
-                            RawOverride(address, block, deepest_levels.get(key), key in values[source])
-                        )
-                        deepest_levels.setdefault(key, levels)
-                for key, block in level_values.items():
-                    values[source].setdefault(key, block)
-                    if not can_render:
-                        deepest_levels.setdefault(key, levels)
+        for source, (*_, (_, overrides)) in filtered_documents.items():
+            for key, block in overrides.items():
+                (rendered if ledger.is_rendered(source, key, block) else foreign).setdefault(source, {})[key] = block
         if keys is not None:
             ledger = replace(
                 ledger,
@@ -212,9 +131,9 @@ class NodeData:
         return cls(
             node,
             tuple(hierarchy),
-            values,
+            {source: _merge_values(pairs) for source, pairs in filtered_documents.items()},
             rendered,
-            tuple(raw_overrides),
+            foreign,
             ledger,
             keys,
             gaps,
@@ -224,21 +143,36 @@ class NodeData:
             level_documents=filtered_documents,
         )
 
-    def with_document(self, source: str, depth: int, kind: str, document: Document) -> NodeData:
-        """Return the node's data with other values or overrides (``kind``) at one level. Depth 0 is the environment."""
-        if source not in self.level_documents:
+    def has_key(self, key: str) -> bool:
+        """Return whether the data covers a top-level key. See ``keys``."""
+        return self.keys is None or key in self.keys
+
+    def with_values(self, edit: DocumentEdit) -> NodeData:
+        """Return the node's data as it will be after an edit of a values document."""
+        source, levels = edit.address.data_source, edit.address.levels
+        if source not in self.level_documents or not {*levels[-1:]} <= {*self.node.levels}:
             return self
         pairs = list(self.level_documents[source])
-        values, overrides = pairs[depth]
-        pairs[depth] = (document, overrides) if kind == VALUES else (values, document)
-        documents = {**self.level_documents, source: pairs}
-        data = NodeData.from_documents(self.node, self.hierarchy, documents, self.ledger, self.keys)
-        return replace(self, values=data.values, rendered=data.rendered, raw=data.raw, level_documents=documents)
+        pairs[len(levels)] = _filter_keys(edit.after, self.keys), {}
+        return replace(self, values={**self.values, source: _merge_values(pairs)})
 
-    @property
-    def visible_raw(self) -> list[RawOverride]:
-        """The raw overrides that are not hidden by a more specific level."""
-        return [override for override in self.raw if override.hidden_by is None]
+    def iter_outside_edits(self, rule_set: RuleSet) -> Iterator[tuple[LevelPath, str, str]]:
+        """Yield the level, data source and key of each ``find_outside_edits`` at the node's level and above it."""
+        for source, pairs in self.level_documents.items():
+            for depth, (_, overrides) in enumerate(pairs):
+                levels, ledger = self.node.levels[:depth], self.ledger if depth == len(self.node.levels) else None
+                for key in find_outside_edits(rule_set, levels, source, overrides, ledger):
+                    if self.has_key(key):
+                        yield levels, source, key
+
+    def claim_adopted_blocks(self, rule_set: RuleSet) -> NodeData:
+        """Return the data with the foreign blocks that ``rule_set`` accounts for in ``rendered``, to be replaced."""
+        rendered, foreign = dict(self.rendered), {}
+        for source, blocks in self.foreign.items():
+            edits = find_outside_edits(rule_set, self.node.levels, source, blocks, Ledger())
+            rendered[source] = {**rendered.get(source, {}), **_filter_keys(blocks, blocks.keys() - edits)}
+            foreign[source] = _filter_keys(blocks, edits)
+        return replace(self, rendered=rendered, foreign=foreign) if foreign else self
 
     @property
     def globals_copies(self) -> list[CopiedValue]:
@@ -247,24 +181,6 @@ class NodeData:
         The ledger lists a copy until the sync after the one that replaced it, in case that sync is killed.
         """
         return sorted(copy for copy in self.ledger.copied if is_still_in_globals(copy, self.values))
-
-    @cached_property
-    def inherited(self) -> Documents:
-        """The raw overrides that the node inherits from higher levels, such as the environment."""
-        documents: dict[str, dict[str, Json]] = {}
-        for override in self.raw:
-            data_source, levels, key = override.address
-            if override.hidden_by is None and levels != self.node.levels:
-                documents.setdefault(data_source, {})[key] = override.value
-        return documents
-
-    @cached_property
-    def base(self) -> Documents:
-        """The documents that rules are applied to: the node's values, combined with the inherited raw overrides."""
-        return {
-            **self.values,
-            **{source: {**self.values[source], **blocks} for source, blocks in self.inherited.items()},
-        }
 
     def is_read_conditionally(self, source: str) -> bool:
         """Return whether Hiera reads a data source only in some lookups.
@@ -297,14 +213,13 @@ class NodeData:
         return gaps
 
     def compute_effective(self, rendered: Documents) -> Documents:
-        """Return the effective data that ConfigDB gives with these rendered blocks. Empty data sources are omitted."""
-        effective = {source: dict(values) for source, values in self.values.items()}
-        for override in self.raw:
-            if override.hidden_by is None and not override.needs_rendering:
-                effective[override.address.data_source][override.address.key] = override.value
-        for source in effective.keys() & rendered.keys():
-            effective[source] |= rendered[source]
+        """Return the node's values with these rendered blocks. Empty data sources are omitted."""
+        effective = {source: {**values, **rendered.get(source, {})} for source, values in self.values.items()}
         return {source: document for source, document in effective.items() if document}
+
+
+def _merge_values(documents: LevelDocuments) -> Document:
+    return merge_levels((values, {}) for values, _ in documents)
 
 
 def _iter_hiding_blocks(

@@ -3,14 +3,11 @@
 ConfigDB can only replace entire top-level keys, which are called *blocks*. A rendered block is a copy of the node's
 current block with the rules applied, so keys without a rule keep their current values from Fuel.
 
-Raw overrides above the node's level are also copied to the node's level, because ConfigDB would otherwise prefer the
-node's values.
-
 This module performs no I/O.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -21,16 +18,23 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonO
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.inventory.keys import NotAMappingError, get_value, is_overlapping, is_prefix, replace_value
+from configdb_sync.core.inventory.keys import (
+    NotAMappingError,
+    get_value,
+    is_overlapping,
+    is_prefix,
+    overlaps_any,
+    replace_value,
+)
 from configdb_sync.core.overrides.model.failures import ChangedLeaf, ChangedValue
 from configdb_sync.core.overrides.model.holds import HeldChanges, apply_holds
 from configdb_sync.core.overrides.model.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.model.rules import Override, Rule, select_active_rules
+from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
 from configdb_sync.core.overrides.options.node_services import is_service_missing
 from configdb_sync.core.overrides.options.service_options import PRESENT, strip_ensure_present
 from configdb_sync.core.overrides.render.derived_values import DERIVED_KEYS, INPUTS_WITH_DEFAULTS, OPTIONAL_INPUTS
-from configdb_sync.core.overrides.render.node_data import Documents, NodeData, RawOverride
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.errors import ConcurrentChangeError
 
 NEW_KEY_SOURCE = "override/node"
@@ -45,15 +49,15 @@ class Rendering:
     """The result of rendering one node.
 
     Attributes:
-        rules: The rules in the order in which they are applied, including the copies in holds, followed by the rules in
-            ``ignored``.
-        overrides: The blocks to store at the node's level. A block that would change nothing is omitted.
+        rules: The leaves of the rules in the order in which they are applied, including the copies in holds, followed
+            by those in ``ignored``.
+        overrides: The blocks to store at the node's level. A block that would change nothing is omitted, unless a raw
+            document has it.
         blocked: The rules that could not be applied, each with the reason.
         implied: The ``ensure: present`` parameters that were added to service options automatically. Each
             ``(data source, key)`` pair maps to the rule that caused the addition.
         held: The changes that holds keep from the node.
         ignored: The current overrides that are not applied because of a hold.
-        held_data: On a held node, ``data`` with the raw overrides that were applied.
     """
 
     data: NodeData
@@ -62,13 +66,12 @@ class Rendering:
     blocked: Mapping[Rule, str]
     implied: Mapping[tuple[str, KeyPath], Rule] = field(default_factory=dict)
     held: HeldChanges = field(default_factory=HeldChanges)
-    ignored: frozenset[Override] = frozenset()
-    held_data: NodeData | None = None
+    ignored: frozenset[Rule] = frozenset()
 
     @property
-    def used_overrides(self) -> list[Override]:
-        """The raw overrides and rules that the rendering is based on, including blocked rules and copies."""
-        return [*(self.held_data or self.data).visible_raw, *(rule for rule in self.rules if rule not in self.ignored)]
+    def used_rules(self) -> list[Rule]:
+        """The rules that the rendering is based on, including blocked rules and copies."""
+        return [rule for rule in self.rules if rule not in self.ignored]
 
     @cached_property
     def effective(self) -> Documents:
@@ -104,11 +107,7 @@ class Rendering:
     def _parts(self) -> Mapping[KeyPath, set[tuple[str, str]]]:
         """For each overridden key, the pairs of a data source and a string that identifies the override there."""
         parts: dict[KeyPath, set[tuple[str, str]]] = defaultdict(set)
-        data = self.held_data or self.data
-        for override in data.visible_raw:
-            is_inherited = override.address.levels != data.node.levels
-            if not (is_inherited and is_for_missing_service(data, override)):
-                parts[override.key].add((override.data_source, f"{override.data_source}:{override.digest}"))
+        data = self.data
         for rule in self.rules:
             for source in () if rule in self.ignored else find_target_sources(data, rule):
                 value = self.get_declared_value(source, rule.key)
@@ -116,7 +115,7 @@ class Rendering:
                 # conflict arose.
                 is_rendered = rule.key[0] in self.overrides.get(source, {})
                 if rule not in self.blocked or (
-                    is_rendered and not is_json_equal(value, get_value(data.base, (source, *rule.key)))
+                    is_rendered and not is_json_equal(value, get_value(data.values, (source, *rule.key)))
                 ):
                     parts[rule.key].add((source, f"{rule.data_source or ''}:{compute_digest(value)}"))
         return parts
@@ -163,24 +162,30 @@ class Rendering:
         implied_keys = [key for implied_source, key in self.implied if implied_source == source]
         return [key for key, sources in self.targets.items() if source in sources] + implied_keys
 
+    def get_blocks_to_store(self, source: str) -> Document:
+        """Return a data source's ``overrides``, except where they would overwrite a foreign block."""
+        foreign = self.data.foreign.get(source, ())
+        return {key: block for key, block in self.overrides.get(source, {}).items() if key not in foreign}
+
     def assume_stored(self, ledger: Ledger) -> Rendering:
         """Return a copy of the rendering that behaves as if its blocks and ``ledger`` were already stored."""
-        return replace(self, data=replace(self.data, rendered=self.overrides, ledger=ledger))
+        rendered = {source: self.get_blocks_to_store(source) for source in self.overrides}
+        return replace(self, data=replace(self.data, rendered=rendered, ledger=ledger))
 
     def is_changed(self, source: str) -> bool:
         """Return whether a data source's rendered blocks differ from the stored ones."""
-        return not is_json_equal(self.data.rendered.get(source, {}), self.overrides.get(source, {}))
+        return not is_json_equal(self.data.rendered.get(source, {}), self.get_blocks_to_store(source))
 
     def is_block_changed(self, source: str, key: str) -> bool:
         """Return whether one rendered block differs from the stored block."""
         return not is_json_equal(get_value(self.data.rendered, (source, key)), get_value(self.overrides, (source, key)))
 
     def update_document(self, source: str, document: Document) -> dict[str, Json]:
-        """Return the node's override document with the rendered blocks updated and the raw overrides unchanged.
+        """Return the node's override document with the rendered blocks updated and the foreign blocks unchanged.
 
         Raises ``ConflictError`` if someone else has changed a rendered block since the node's data was read.
         """
-        old_blocks, new_blocks = self.data.rendered.get(source, {}), self.overrides.get(source, {})
+        old_blocks, new_blocks = self.data.rendered.get(source, {}), self.get_blocks_to_store(source)
         for key in {**old_blocks, **new_blocks}:
             if not any(
                 is_json_equal(document.get(key, ABSENT), expected.get(key, ABSENT))
@@ -198,7 +203,7 @@ class Rendering:
 
 
 def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
-    """Apply the rules that are active at ``now`` to a node's base values and inherited overrides.
+    """Apply the rules that are active at ``now`` to a node's base values.
 
     A rule that cannot be applied is reported as blocked instead of raising an error. For the keys that are held on the
     node, the copies in the holds are applied instead of the current overrides.
@@ -211,117 +216,93 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
         rule for this node    nova.state_path = /ssd
         rendered block        nova: {state_path: /ssd, db_password: x}
     """
-    current = render_overrides(data, [*data.raw, *select_active_rules(rule_set.rules, data.node, now)])
-    holds = [hold for hold in rule_set.holds if data.node.id not in hold.free_ids]
-    kept = {*apply_holds(current.used_overrides, holds, data.node)} if holds else None
-    if kept is None or kept == {*current.used_overrides}:
+    data, node = data.claim_adopted_blocks(rule_set), data.node
+    levels = (node.levels[:depth] for depth in range(len(node.levels) + 1))
+    raw_rules = [rule for path in levels for rule in rule_set.list_raw_rules(path) if rule.sent]
+    current = render_overrides(data, select_active_rules(rule_set.rules, node, now), raw_rules)
+    holds = [hold for hold in rule_set.holds if node.id not in hold.free_ids]
+    kept = {*apply_holds(current.rules, holds, node)} if holds else None
+    if kept is None or kept == {*current.rules}:
         return current
-    held, unstoppable = _render_held(current, kept)
+    held, ignored = render_overrides(data, kept, raw_rules), [rule for rule in current.rules if rule not in kept]
     # Only a key with another digest is a change that `deploy` can roll out. A new reason, for example, is not.
-    differing_keys = {override.key for override in kept.symmetric_difference(current.used_overrides)}
+    differing_keys = {rule.key for rule in kept.symmetric_difference(current.rules)}
     keys = {key for key in differing_keys if current.digests.get(key) != held.digests.get(key)}
-    keys.update(raw.key for raw in unstoppable)
-    previous = render_overrides(data, kept) if unstoppable else held
+    if not keys:
+        return current
     failed_values = {
         value: change.failure
         for change in rule_set.failures
         # Check the stored flag again. If the correction was a temporary rule, it may have expired since.
         if not change.is_corrected or all(map(current.has, change.values))
         for value in change.values
-        if current.introduces(value, previous)
+        if current.introduces(value, held)
     }
-    return replace(held, held=HeldChanges.build(holds, keys, failed_values, unstoppable)) if keys else current
+    changes = HeldChanges.build(holds, keys, failed_values)
+    return replace(held, rules=(*held.rules, *ignored), ignored=frozenset(ignored), held=changes)
 
 
-def render_overrides(data: NodeData, overrides: Collection[Override]) -> Rendering:
-    """Render a node as if it had exactly these rules and raw overrides, regardless of holds and expiry."""
-    overrides = [override for override in overrides if data.keys is None or override.key[0] in data.keys]
-    raw = tuple(raw for raw in overrides if isinstance(raw, RawOverride) and raw.data_source in data.values)
-    data = data if raw == data.raw else replace(data, raw=raw)
-    rules = [rule for rule in overrides if isinstance(rule, Rule) and not is_for_missing_service(data, rule)]
+def render_overrides(data: NodeData, leaves: Iterable[Rule], raw_rules: Iterable[Rule] = ()) -> Rendering:
+    """Render a node as if it had exactly these leaves of rules, regardless of holds and expiry.
+
+    Each of the ``raw_rules`` gets a block in its data source, even if it has only copies. At the node's level, a tool
+    must be able to delete that block. At a higher level, the sent block would otherwise reach the effective data.
+    """
+    rules = [rule for rule in leaves if data.has_key(rule.key[0]) and is_applicable(data, rule)]
     rules.sort(key=lambda rule: rule.precedence)
-    blocks, blocked, implied = _build_blocks(data, rules)
-    return Rendering(data, tuple(rules), _omit_needless_blocks(data, blocks), blocked, implied)
-
-
-def _render_held(current: Rendering, kept: Collection[Override]) -> tuple[Rendering, list[RawOverride]]:
-    """Render the overrides that a held node keeps. Also return the current raw overrides that reach it anyway.
-
-    ConfigDB applies raw overrides itself, so an ignored one must be hidden by a block at the node's level. This is
-    impossible in two cases:
-
-    - The override adds a new top-level key. A block can replace a key's value, but cannot remove the key.
-    - The override is stored at the node's own level, so the block would overwrite it.
-    """
-    data, held = current.data, render_overrides(current.data, kept)
-
-    def find_block(raw: RawOverride) -> JsonOrAbsent:
-        block = find_base_block(data, get_blocks(held.effective, raw.address.key), raw.data_source, raw.address.key)
-        return {} if block is ABSENT and raw.address.key == CONFIGURATION_KEY else block  # Service options are merged.
-
-    ignored_raw = [raw for raw in data.visible_raw if raw not in kept]
-    unstoppable = [raw for raw in ignored_raw if raw.address.levels == data.node.levels or find_block(raw) is ABSENT]
-    if unstoppable:
-        taken = {(raw.data_source, raw.key) for raw in unstoppable}
-        others = (other for other in kept if isinstance(other, Rule) or (other.data_source, other.key) not in taken)
-        held = render_overrides(data, [*others, *unstoppable])
-    blocks = {(source, key): block for source, document in held.overrides.items() for key, block in document.items()}
-    blocks |= {(raw.data_source, raw.address.key): find_block(raw) for raw in (*ignored_raw, *held.data.raw)}
-    ignored = frozenset(current.used_overrides).difference(kept, unstoppable)
-    rules = (*held.rules, *(rule for rule in current.rules if rule in ignored))
-    overrides = _omit_needless_blocks(data, blocks)
-    return replace(held, data=data, rules=rules, overrides=overrides, ignored=ignored, held_data=held.data), unstoppable
-
-
-def is_for_missing_service(data: NodeData, override: Override) -> bool:
-    """Return whether an override only sets options of services that are not on the node.
-
-    Such an override does not apply to the node.
-    """
-    if override.key[0] != CONFIGURATION_KEY:
-        return False
-    names = override.key[1:2] or (override.target if isinstance(override.target, dict) else ())
-    return bool(names) and all(is_service_missing(name, data.missing_types) for name in names)
-
-
-def _omit_missing_services(data: NodeData, blocks: Mapping[tuple[str, str], Json]) -> dict[tuple[str, str], Json]:
-    """Remove the overrides for services that are not on the node from the ``configuration`` blocks.
-
-    Entries that Fuel wrote are kept.
-    """
-    new_blocks = dict(blocks)
-    for (source, key), block in blocks.items():
-        if key == CONFIGURATION_KEY and isinstance(block, dict):
-            for name in block:
-                if is_service_missing(name, data.missing_types):
-                    base_entry = get_value(data.values, (source, key, name))
-                    new_blocks[source, key] = replace_value(new_blocks[source, key], (name,), base_entry)
-    return new_blocks
-
-
-def _build_blocks(
-    data: NodeData, rules: Sequence[Rule]
-) -> tuple[dict[tuple[str, str], Json], dict[Rule, str], dict[tuple[str, KeyPath], Rule]]:
-    """Return the blocks by data source and top-level key, and ``Rendering.blocked`` and ``Rendering.implied``."""
-    raw_addresses = {raw.address.key: raw.address for raw in data.raw if raw.address.levels == data.node.levels}
-    # An inherited override needs a block even if no rule touches it.
-    new_blocks = {(source, key): block for source, blocks in data.inherited.items() for key, block in blocks.items()}
+    raw_sources: dict[str, set[str]] = defaultdict(set)
+    for rule in (*raw_rules, *(rule for rule in rules if rule.scope.is_level and not rule.is_kept)):
+        if data.has_key(rule.key[0]) and rule.data_source and rule.data_source in data.values:
+            raw_sources[rule.key[0]].add(rule.data_source)
+    data = data if raw_sources == data.raw_sources else replace(data, raw_sources=dict(raw_sources))
+    rules_by_key = _group_by_top_level_key(rules)
+    documents: dict[str, dict[str, Json]] = defaultdict(dict)
     blocked: dict[Rule, str] = {}
     implied: dict[tuple[str, KeyPath], Rule] = {}
-    for key, key_rules in _group_by_top_level_key(rules).items():
-        if address := raw_addresses.get(key):
-            # The node's raw overrides share their documents with the rendered blocks, and must not be overwritten.
-            blocked |= dict.fromkeys(key_rules, f"the raw override of {format_key([key])} {address.location}")
-            continue
-        usable_rules, conflicts = _suspend_conflicting_rules(data, key_rules)
+    for key in {**rules_by_key, **raw_sources}:
+        usable_rules, conflicts = _suspend_conflicting_rules(data, rules_by_key.get(key, []))
         blocks, failures = apply_rules(data, key, usable_rules)
+        blocked |= conflicts | failures
         if key == CONFIGURATION_KEY:
             implied = _find_implied_keys(data, blocks, [rule for rule in usable_rules if rule not in failures])
             for source, path in implied:
                 blocks[source] = replace_value(blocks[source], path[1:], PRESENT)
-        blocked |= conflicts | failures
-        new_blocks |= {(source, key): block for source, block in blocks.items()}
-    return _omit_missing_services(data, new_blocks), blocked, implied
+            blocks = _omit_missing_services(data, blocks, usable_rules)
+        for source, block in blocks.items():
+            if source in raw_sources.get(key, ()) or not is_json_equal(block, get_value(data.values, (source, key))):
+                documents[source][key] = block
+    return Rendering(data, tuple(rules), dict(documents), blocked, implied)
+
+
+def is_applicable(data: NodeData, rule: Rule) -> bool:
+    """Return whether a rule applies to a node. A raw override may be in a data source that only another tool uses."""
+    has_source = not rule.scope.is_level or rule.data_source in data.values
+    return has_source and rule.scope.matches(data.node) and not is_for_missing_service(data, rule)
+
+
+def is_for_missing_service(data: NodeData, rule: Rule) -> bool:
+    """Return whether a rule only sets options of services that are not on the node, and therefore does not apply.
+
+    A raw override at the node's own level always applies.
+    """
+    if rule.key[0] != CONFIGURATION_KEY or rule.scope.kind == "node-level":
+        return False
+    names = rule.key[1:2] or (rule.target if isinstance(rule.target, dict) else ())
+    return bool(names) and all(is_service_missing(name, data.missing_types) for name in names)
+
+
+def _omit_missing_services(data: NodeData, blocks: Blocks, rules: Iterable[Rule]) -> Blocks:
+    """Remove the overrides for services that are not on the node from the ``configuration`` blocks.
+
+    Entries that Fuel wrote are kept.
+    """
+    new_blocks, own_keys = dict(blocks), [rule.key[1:] for rule in rules if rule.scope.kind == "node-level"]
+    for source, block in blocks.items():
+        for name in block if isinstance(block, dict) else ():
+            if is_service_missing(name, data.missing_types) and not overlaps_any((name,), own_keys):
+                base_entry = get_value(data.values, (source, CONFIGURATION_KEY, name))
+                new_blocks[source] = replace_value(new_blocks[source], (name,), base_entry)
+    return new_blocks
 
 
 def _suspend_conflicting_rules(data: NodeData, rules: Sequence[Rule]) -> tuple[list[Rule], dict[Rule, str]]:
@@ -340,16 +321,6 @@ def _suspend_conflicting_rules(data: NodeData, rules: Sequence[Rule]) -> tuple[l
     return [rule for rule in rules if rule not in suspended_rules], reasons
 
 
-def _omit_needless_blocks(data: NodeData, blocks: Mapping[tuple[str, str], Json]) -> Documents:
-    """Group the blocks into documents, omitting blocks that would not change the node's effective data."""
-    unrendered = data.compute_effective({})
-    documents: dict[str, dict[str, Json]] = defaultdict(dict)
-    for (source, key), block in blocks.items():
-        if not is_json_equal(block, get_value(unrendered, (source, key))):
-            documents[source][key] = block
-    return dict(documents)
-
-
 def _find_implied_keys(data: NodeData, blocks: Blocks, rules: Sequence[Rule]) -> dict[tuple[str, KeyPath], Rule]:
     """Return the data sources and keys where ``ensure: present`` must be added to options that ``rules`` set.
 
@@ -359,6 +330,7 @@ def _find_implied_keys(data: NodeData, blocks: Blocks, rules: Sequence[Rule]) ->
     """
     implied = {}
     rules_by_parameter = _find_parameter_rules(blocks, rules)
+    rules_by_parameter |= {rule.key: rule for rule in rules if rule.is_kept and rule.key[-1] == "ensure"}
     for path, rule in rules_by_parameter.items():
         if path[-1] != "value" or rule.option_parameters[path] is None:
             continue
@@ -400,28 +372,67 @@ def get_block_value(block: JsonOrAbsent, key: KeyPath) -> JsonOrAbsent:
     return get_value(block, key[1:])
 
 
-def apply_rules(data: NodeData, key: str, rules: Iterable[Rule]) -> tuple[Blocks, dict[Rule, str]]:
+def apply_rules(data: NodeData, key: str, rules: Sequence[Rule]) -> tuple[Blocks, dict[Rule, str]]:
     """Apply the rules for one top-level key, in the given order.
 
     Returns the resulting blocks by data source, and a mapping from each rule that could not be applied to the reason.
     """
-    blocks = get_blocks(data.base, key)
-    failures = {}
+    blocks, failures = _get_base_blocks(data, key), {}
+    applied_rules = defaultdict(list)
+    own_keys = [rule.key for rule in rules if rule.scope.kind == "node-level"]
     for rule in rules:
-        if rule.remove and len(rule.key) == 1:
-            failures[rule] = "ConfigDB, which cannot remove a top-level key"
-        elif rule.data_source is not None and rule.data_source not in data.values:
-            failures[rule] = f"the missing data source {rule.data_source}"
-        elif not data.hierarchy and not rule.remove and not _choose_sources(data, blocks, rule):
-            failures[rule] = "a hiera.yaml that lists no data source"
-        elif not blocks and (path := _find_hidden_file(data, rule)):
-            failures[rule] = f"{path}, which has the rest of {format_key([key])} but is not a data source"
-        else:
-            try:
-                blocks |= dict(_apply_rule(data, blocks, rule))
-            except NotAMappingError:
-                failures[rule] = "a list or scalar on its key path"
+        if reason := _find_obstacle(data, blocks, rule):
+            failures[rule] = reason
+            continue
+        sources = _choose_sources(data, blocks, rule)
+        if not rule.scope.is_level and any(is_prefix(own_key, rule.key) for own_key in own_keys):
+            # The node's own raw override wins, so the key must not be added to a file that could hide it.
+            sources = [source for source in sources if get_value(data.values[source], rule.key) is not ABSENT]
+        try:
+            blocks |= dict(_apply_rule(data, blocks, rule, sources))
+        except NotAMappingError:
+            failures[rule] = "a list or scalar on its key path"
+            continue
+        for source in sources:
+            applied_rules[source].append(rule)
+    # Copy the lower files' blocks again, so that the copies do not hide what rules have changed in those files.
+    for source in _list_borrowing_sources(data, key):
+        del blocks[source]
+        block = find_base_block(data, blocks, source, key)
+        for rule in applied_rules[source]:
+            with suppress(NotAMappingError):
+                block = _set_key(block, rule)
+        if block is not ABSENT or key == CONFIGURATION_KEY:
+            blocks[source] = {} if block is ABSENT else block
     return blocks, failures
+
+
+def _get_base_blocks(data: NodeData, key: str) -> Blocks:
+    """Return the blocks that rules start from. If only a raw override has the key in a file, its block is borrowed."""
+    blocks = get_blocks(data.values, key)
+    for source in _list_borrowing_sources(data, key):
+        block = find_base_block(data, blocks, source, key)
+        blocks[source] = None if block is ABSENT else block
+    return blocks
+
+
+def _list_borrowing_sources(data: NodeData, key: str) -> list[str]:
+    """Return the data sources in which only a raw override has a top-level key, from the lowest priority up."""
+    sources = sorted(source for source in data.raw_sources.get(key, ()) if key not in data.values[source])
+    return sorted(sources, key=[*reversed(data.hierarchy), *sources].index) if sources[1:] else sources
+
+
+def _find_obstacle(data: NodeData, blocks: Blocks, rule: Rule) -> str | None:
+    """Return what keeps a rule from being applied, regardless of the node's values."""
+    if rule.remove and len(rule.key) == 1:
+        return "ConfigDB, which cannot remove a top-level key"
+    if rule.data_source is not None and rule.data_source not in data.values:
+        return f"the missing data source {rule.data_source}"
+    if not data.hierarchy and not rule.remove and not _choose_sources(data, blocks, rule):
+        return "a hiera.yaml that lists no data source"
+    if all(block is None for block in blocks.values()) and (path := _find_hidden_file(data, rule)):
+        return f"{path}, which has the rest of {format_key(rule.key[:1])} but is not a data source"
+    return None
 
 
 def _find_hidden_file(data: NodeData, rule: Rule) -> str | None:
@@ -438,17 +449,26 @@ def _find_hidden_file(data: NodeData, rule: Rule) -> str | None:
     return next((gap.unread_file for gap in lower_gaps if gap.unread_file and top_key in (gap.keys or ())), None)
 
 
-def _apply_rule(data: NodeData, blocks: Blocks, rule: Rule) -> Iterator[tuple[str, Json]]:
+def _apply_rule(data: NodeData, blocks: Blocks, rule: Rule, sources: Iterable[str]) -> Iterator[tuple[str, Json]]:
     """Yield ``(data source, new block)`` for each block that a rule changes."""
-    for source in _choose_sources(data, blocks, rule):
+    for source in sources:
         block = find_base_block(data, blocks, source, rule.key[0])
         if not rule.remove or get_block_value(block, rule.key) is not ABSENT:
-            yield source, replace_value(block, rule.key[1:], rule.target)
+            yield source, _set_key(block, rule)
+
+
+def _set_key(block: JsonOrAbsent, rule: Rule) -> Json:
+    """Return a copy of a block with a rule applied. Raises ``NotAMappingError``."""
+    # A mapping can be merged only into a mapping, and replaces any other value.
+    for depth in range(len(rule.parent), len(rule.key) + (rule.value == {})) if rule.parent else ():
+        if not isinstance(get_block_value(block, rule.key[:depth]), dict):
+            block = replace_value(block, rule.key[1:depth], {})
+    return block if rule.parent and rule.value == {} else replace_value(block, rule.key[1:], rule.target)
 
 
 def find_target_sources(data: NodeData, rule: Rule) -> list[str]:
     """Return the data sources of a node that a rule applies to, regardless of other rules."""
-    return _choose_sources(data, get_blocks(data.base, rule.key[0]), rule)
+    return _choose_sources(data, _get_base_blocks(data, rule.key[0]), rule)
 
 
 def _choose_sources(data: NodeData, blocks: Blocks, rule: Rule) -> list[str]:
@@ -533,9 +553,9 @@ def creates_partial_mapping(data: NodeData, rule: Rule, rules: Iterable[Rule]) -
     rules.
     """
     top_key = rule.key[0]
-    if len(rule.key) == 1 or rule.remove or top_key == CONFIGURATION_KEY or get_blocks(data.base, top_key):
+    if len(rule.key) == 1 or rule.remove or top_key == CONFIGURATION_KEY or get_blocks(data.values, top_key):
         return False
-    return (top_key,) not in {*(other.key for other in rules), *(raw.key for raw in data.raw)}
+    return all((other.parent or other.key) != (top_key,) for other in rules)
 
 
 def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
@@ -546,9 +566,9 @@ def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
 
     There is no conflict if a rule for the node itself also sets the key, because it takes precedence over both roles.
     """
-    node_keys = [rule.key for rule in rules if rule.scope.kind == "node"]
+    node_keys = [rule.key for rule in rules if rule.scope.kind in {"node", "node-level"}]
     role_rules = [rule for rule in rules if rule.scope.kind == "role"]
-    for first, second in combinations(role_rules, 2):
+    for first, second in combinations(sorted(role_rules, key=lambda rule: len(rule.key)), 2):
         if first.scope == second.scope or not is_prefix(first.key, second.key):
             continue
         if first.data_source and second.data_source and first.data_source != second.data_source:
@@ -575,7 +595,7 @@ def _compute_value_from_rules(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbse
 def _is_already_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
     """Return whether the node's stored blocks already contain the rule's value for ``key``."""
     value = strip_ensure_present(key, get_value(rule.target, key[len(rule.key) :]))
-    blocks = get_blocks(data.base, key[0]) | get_blocks(data.rendered, key[0])
+    blocks = get_blocks(data.values, key[0]) | get_blocks(data.rendered, key[0])
     sources = _choose_sources(data, blocks, rule)
     stored_values = (get_block_value(blocks.get(source, ABSENT), key) for source in sources)
     return all(is_json_equal(strip_ensure_present(key, stored_value), value) for stored_value in stored_values)

@@ -25,7 +25,8 @@ def log_rule_outcomes(rendering: Rendering, rule_set: RuleSet) -> None:
     """
     if not _LOG.isEnabledFor(logging.DEBUG):
         return
-    names = {rule: f"rule {number} for {rule.scope}" for number, rule in enumerate(rule_set.rules, 1)}
+    listed_rules = enumerate((shown for rule in rule_set.rules for shown in rule.shown), 1)
+    names = {leaf: f"rule {number} for {rule.scope}" for number, rule in listed_rules for leaf in rule.leaves}
     names = {rule: f"a former rule for {rule.scope}" for rule in rule_set.held_rules} | names
     for rule in rendering.rules:
         _LOG.debug("node %s: %s is %s", rendering.data.node.id, names[rule], _describe_outcome(rendering, rule, names))
@@ -45,9 +46,6 @@ def _describe_outcome(rendering: Rendering, rule: Rule, names: Mapping[Rule, str
 
 
 def _describe_obstacle(rendering: Rendering, rule: Rule, names: Mapping[Rule, str]) -> str:
-    for raw in rendering.data.raw:
-        if raw.address.key == rule.key[0] and raw.address.levels == rendering.data.node.levels:
-            return f"a raw override {raw.address.location}"
     for first, second in find_conflicts(rendering.rules):
         if rule in {first, second}:
             return f"the conflict between {names[first]} and {names[second]}"

@@ -3,19 +3,19 @@
 This module performs no I/O.
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import reduce
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.lookup import deep_merge
-from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, iter_leaves
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.model.holds import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.render.hidden_results import find_hidden_results
-from configdb_sync.core.overrides.render.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
 from configdb_sync.core.overrides.tracking.pending import compute_key_state, compute_key_states
 from configdb_sync.core.overrides.tracking.states import KeyDeployment, NodeState, State
@@ -23,48 +23,57 @@ from configdb_sync.core.overrides.tracking.states import KeyDeployment, NodeStat
 
 def compute_state(
     rendering: Rendering,
-    override: Rule | RawOverride,
+    rule: Rule,
     missing_ids: Collection[str] = (),
     deployments: Iterable[KeyDeployment] = (),
 ) -> NodeState:
-    """Return the state of a rule or raw override on one node.
+    """Return the state of a rule on one node.
 
     Args:
         rendering: The node's rendered overrides.
-        override: A rule or raw override that applies to the node.
+        rule: One of the rendering's rules.
         missing_ids: The nodes that the last full sync did not find.
         deployments: The deployment state of the node's overridden keys.
     """
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
-    if override in rendering.ignored:
-        return _build_held_state(rendering, override.key)
-    if isinstance(override, Rule):
-        blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, override)
-        blocked_or_shadowed = blocked_or_shadowed or _get_overruled_option_state(rendering, override)
-    else:
-        blocked_or_shadowed = _get_raw_shadowed_state(rendering, override)
+    if rule in rendering.ignored:
+        return _build_held_state(rendering, rule.key)
+    blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, rule) or _get_overruled_option_state(
+        rendering, rule
+    )
     if blocked_or_shadowed:
         return blocked_or_shadowed
-    hidden_results = find_hidden_results(rendering, override.key)
+    hidden_results = find_hidden_results(rendering, rule.key)
     causes = [next((item for item in results if item.is_certain), None) for results in hidden_results.values()]
     if causes and all(causes):
         return NodeState(State.SHADOWED, str(causes[0]))
-    state = compute_key_state(rendering, override.key, deployments)
+    state = compute_key_state(rendering, rule.key, deployments)
     documents = rendering.data.values, rendering.effective
-    if is_json_equal(*(_get_values_by_source(get_blocks(files, override.key[0]), override.key) for files in documents)):
+    if is_json_equal(*(_get_values_by_source(get_blocks(files, rule.key[0]), rule.key) for files in documents)):
         state = replace(state, equals_fuel=True)
-    if isinstance(override, Rule) and find_hidden_list_sources(rendering, override):
+    if find_hidden_list_sources(rendering, rule):
         state = replace(state, hides_list_change=True)
-    gaps = rendering.data.find_competing_gaps(rendering.effective, override.key, override.target)
+    gaps = rendering.data.find_competing_gaps(rendering.effective, rule.key, rule.target)
     return replace(state, may_be_shadowed=True) if gaps or hidden_results else state
+
+
+def combine_states(states: Sequence[NodeState]) -> NodeState:
+    """Return the state of a merged mapping on a node, given those of its leaves: the one that is furthest behind."""
+    order = [State.PENDING, State.SYNCED, State.DEPLOYED, State.SHADOWED, State.BLOCKED, State.MISSING]
+    return replace(
+        min(states, key=lambda state: (not state.is_problem, order.index(state.state))),
+        may_be_shadowed=any(state.may_be_shadowed for state in states),
+        equals_fuel=all(state.equals_fuel for state in states),
+        hides_list_change=any(state.hides_list_change for state in states),
+    )
 
 
 def compute_removal_states(rendering: Rendering, deployments: Collection[KeyDeployment]) -> dict[KeyPath, NodeState]:
     """Return the state of each override removal that is still held or undeployed on a node, by key."""
     key_states = compute_key_states(rendering, deployments)
     states = {key: state for key, state in key_states.items() if key not in rendering.targets}
-    current_keys = {override.key for override in (*rendering.ignored, *rendering.held.unstoppable)}
+    current_keys = {rule.key for rule in rendering.ignored}
     return states | {key: _build_held_state(rendering, key) for key in rendering.held.causes.keys() - current_keys}
 
 
@@ -183,34 +192,6 @@ def _get_overruled_option_state(rendering: Rendering, rule: Rule) -> NodeState |
         else:
             return None
     return state
-
-
-def _get_raw_shadowed_state(rendering: Rendering, override: RawOverride) -> NodeState | None:
-    """Return the shadowed state of a raw override, or None if the override takes effect."""
-    data, (source, _, top_key) = rendering.data, override.address
-    if override.hidden_by is not None:
-        deeper_address = RawAddress(source, override.hidden_by, top_key)
-        if any(other.address == deeper_address for other in data.raw):
-            return NodeState(State.SHADOWED, f"the raw override {deeper_address.location}", deeper_address)
-        return NodeState(State.SHADOWED, f"the value {deeper_address.location}")
-    for rule in reversed(rendering.applied.get(top_key, ())):
-        if rule.key == override.key and rule.data_source in {None, source}:
-            return NodeState(State.SHADOWED, str(rule), rule)
-    blocks = get_blocks(rendering.effective, top_key)
-    keys = []
-    for path in find_changed_paths(data.values[source].get(top_key, {}), override.value, (top_key,)):
-        # Check each nested key of a new mapping separately. A merge may add keys from other files to the mapping
-        # without hiding any of the overridden keys.
-        value = get_block_value(override.value, path)
-        keys += [path] if value is ABSENT else [leaf_path for leaf_path, _ in iter_leaves(value, path)]
-    hiding_sources = [_find_hiding_sources(data, blocks, source, key) for key in keys]
-    # A raw override is shadowed only if it is completely hidden from both first-match and merging lookups.
-    if hiding_sources and all(
-        first_match_winner and merge_winner for first_match_winner, merge_winner in hiding_sources
-    ):
-        first_match_winner, _ = hiding_sources[0]
-        return NodeState(State.SHADOWED, first_match_winner)
-    return None
 
 
 def _look_up_first_and_merged(data: NodeData, blocks: Blocks, key: KeyPath) -> list[JsonOrAbsent]:

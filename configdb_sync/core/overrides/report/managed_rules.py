@@ -80,9 +80,9 @@ def group_by_manager(
         if isinstance(status.override, Rule) and status.override.manager is not None:
             statuses_by_name[status.override.manager].append(status)
 
-    active_rules = {(rule.manager, rule.scope, rule.key) for rule in rule_set.rules if not rule.is_expired(now)}
-    known_rules: list[Rule | ArchivedRule] = [*rule_set.rules, *rule_set.held_rules]
-    known_rules += (rule for change in changes for rule in change.changed_rules)
+    active_rules = {(rule.manager, rule.scope, rule.key) for rule in rule_set.leaves if not rule.is_expired(now)}
+    known_rules: list[Rule | ArchivedRule] = [*rule_set.leaves, *rule_set.held_rules]
+    known_rules += (rule for change in changes for rule in change.split(lambda rule: rule.leaves).changed_rules)
     removed_scopes: dict[str, dict[KeyPath, set[Scope]]] = defaultdict(lambda: defaultdict(set))
     for rule in known_rules:
         if rule.manager is not None and (rule.manager, rule.scope, rule.key) not in active_rules:

@@ -10,17 +10,15 @@ import msgspec
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import format_level_path
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.basics.hiera.option_files import OptionOrigin
-from configdb_sync.configdb.client.model import DocumentVersion
+from configdb_sync.configdb.client.model import DocumentEdit
 from configdb_sync.core.overrides.model.failures import FailedValue
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.holds import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.model.rules import Rule, Scope
-from configdb_sync.core.overrides.render.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.report.warnings import OverrideWarning
 from configdb_sync.core.overrides.tracking.progress import format_progress
 from configdb_sync.core.overrides.tracking.states import HELD, DeploymentState, NodeState, State
@@ -70,6 +68,7 @@ class OverrideOutput(KeyedOutput, frozen=True, forbid_unknown_fields=True):
     expires_at: datetime | None = None
     manager: str | None = None
     sensitive: bool = False
+    replace: bool = False
     warnings: tuple[str, ...] = ()
 
 
@@ -82,24 +81,19 @@ class RemovedOverride:
 
 @dataclass(frozen=True)
 class OverrideStatus:
-    """A rule or raw override with its state on each node.
+    """A rule, or one leaf of a raw override, with its state on each node.
 
     Attributes:
         value: The value with secrets masked, or ``ABSENT`` for a rule that removes its key.
         nodes: The state by node ID. Empty if the rule has expired, or if the override applies to no known node.
-        last_write: The newest recorded version of a raw override's document, if any. Only ``Overrides.list`` sets this
-            field.
-        warnings: Warnings about the override's key. The last check may have found that a service could ignore the
-            option, or a raw override's key may look malformed. Only ``Overrides.list`` sets this field.
+        warnings: The last check's warnings that a service may ignore the option. Only ``Overrides.list`` sets them.
     """
 
-    override: Rule | RawOverride | RemovedOverride
+    override: Rule | RemovedOverride
     value: JsonOrAbsent
     nodes: Mapping[str, NodeState]
     is_expired: bool = False
-    last_write: DocumentVersion | None = None
     warnings: tuple[str, ...] = ()
-    last_change: Change | None = field(default=None, repr=False)
 
     @property
     def key(self) -> KeyPath:
@@ -162,16 +156,14 @@ class OverrideStatus:
         if isinstance(self.override, RemovedOverride):
             applies_to = f"{'node' if len(self.nodes) == 1 else 'nodes'} {format_names(self.nodes)}"
             return build_output(kind="removed", remove=False, applies_to=applies_to, data_source=None)
-        if isinstance(self.override, RawOverride):
-            address = self.override.address
-            level = format_level_path(address.levels)
-            if change := self.last_change:
-                build_output = partial(build_output, author=change.author, reason=change.reason, created_at=change.time)
-            return build_output(kind="raw", applies_to=level, data_source=address.data_source, level=level)
         rule = self.override
         # Do not copy `rule.value`, because it is not masked.
         names = {member.name for member in fields(rule)}.intersection(OverrideOutput.__struct_fields__) - {"value"}
-        return build_output(kind="rule", applies_to=str(rule.scope), **{name: getattr(rule, name) for name in names})
+        copied = {name: getattr(rule, name) for name in names}
+        if rule.scope.is_level:
+            del copied["scope"]
+            return build_output(kind="raw", applies_to=rule.scope.name, level=rule.scope.name, **copied)
+        return build_output(kind="rule", applies_to=str(rule.scope), **copied)
 
 
 @dataclass(frozen=True)
@@ -238,7 +230,7 @@ class ChangeResult(NoTruthValue):
         """
         rules = [status.override for status in self.statuses if isinstance(status.override, Rule)]
         rules += self.change.removed if self.change else ()
-        if any(rule.scope.kind == "all" for rule in rules):
+        if any(rule.scope.kind == "all" or rule.scope.name == "/" for rule in rules):
             return None
         return self.node_ids.union(rule.scope.name for rule in rules if rule.scope.kind == "node")
 
@@ -248,17 +240,32 @@ class ChangeResult(NoTruthValue):
 
         A rule is excluded if only its owner changes (see ``takeovers``).
         """
-        return self.change.without_takeovers().added if self.change else ()
+        return self.change.shown.added if self.change else ()
 
     @property
     def removed_rules(self) -> Sequence[Rule]:
         """The rules that the change removes, including the old versions of changed rules."""
-        return self.change.without_takeovers().removed if self.change else ()
+        return self.change.shown.removed if self.change else ()
 
     @property
     def takeovers(self) -> Mapping[Rule, Rule]:
         """The rules that change only their owner (an overrides file), as a mapping from old rule to new rule."""
         return self.change.takeovers if self.change else {}
+
+
+@dataclass(frozen=True)
+class RawResult(ChangeResult):
+    """The outcome of changing values or raw overrides.
+
+    ``change`` is None if nothing changed, or if the environment has never been synced and therefore has no history.
+
+    Attributes:
+        documents: Each document before and after the change. The values are not masked.
+        notes: Messages for the user about the change.
+    """
+
+    documents: tuple[DocumentEdit, ...] = field(default=(), repr=False)
+    notes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -282,7 +289,7 @@ class ApplyResult(ChangeResult):
     undeclared: tuple[Rule, ...]
     expired_keys: tuple[KeyPath, ...]
     unmanaged: tuple[Rule, ...]
-    raw: tuple[RawAddress, ...]
+    raw: tuple[Rule, ...]
     left_out: tuple[KeyPath, ...]
     has_differences: bool
 
@@ -302,4 +309,4 @@ class ExportResult(NoTruthValue):
     text: str = field(repr=False)
     rules: tuple[Rule, ...]
     variables: Mapping[str, Rule]
-    omitted: tuple[RawAddress, ...]
+    omitted: tuple[Rule, ...]

@@ -4,23 +4,24 @@ The warnings appear in the output of plans, syncs, the watcher and the override 
 """
 
 import shlex
-from collections.abc import Collection, Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
 from itertools import product
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, dumps_canonical, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, dumps_canonical, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath
-from configdb_sync.basics.common.wording import format_names
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.common.wording import format_names, format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.failures import FailedValue
-from configdb_sync.core.overrides.model.holds import FAILURE_HINT, UNFINISHED_HINT, describe_unstoppable
-from configdb_sync.core.overrides.model.ledger import ChangedList, CopiedValue, HeldBackValue, compute_digest
+from configdb_sync.core.overrides.model.holds import FAILURE_HINT, UNFINISHED_HINT
+from configdb_sync.core.overrides.model.ledger import ChangedList, CopiedValue, compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, Scope
 from configdb_sync.core.overrides.options.service_options import iter_option_parameters
@@ -34,11 +35,10 @@ from configdb_sync.core.overrides.render.derived_values import (
 )
 from configdb_sync.core.overrides.render.desired_options import find_blocking_entries, list_desired_options
 from configdb_sync.core.overrides.render.hidden_results import find_hidden_results
-from configdb_sync.core.overrides.render.node_data import Documents, NodeData, RawOverride
-from configdb_sync.core.overrides.render.rendering import Rendering, get_block_value, is_for_missing_service
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
+from configdb_sync.core.overrides.render.rendering import Rendering, is_for_missing_service
 from configdb_sync.core.overrides.report.effects import compute_state, find_hidden_list_sources
 from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, State
-from configdb_sync.core.overrides.validate.literal_keys import describe_literal_keys
 
 CHANGED_LIST_HINT = (
     "compare the lists with `configdb-sync lookup KEY --node NODE --explain`. To clear this warning, give the rule a"
@@ -73,12 +73,7 @@ class WarningKind(StrEnum):
     ORPHANED = "orphaned"
     ROLE_MISMATCH = "role-mismatch"
     INTERPOLATED = "interpolated"
-    LITERAL_KEY = "literal-key"
-    DROPPED = "dropped"
-    FROZEN = "frozen"
-    OVERWRITTEN = "overwritten"
     NO_EFFECT = "no-effect"
-    PLACEHOLDER = "placeholder"
     LOGGED_SECRET = "logged-secret"  # noqa: S105  # a name, not a secret
 
 
@@ -87,20 +82,18 @@ class OverrideWarning:
     """A potential problem with an override. The message may contain keys, but never values.
 
     Attributes:
-        scope: The rule's scope or the raw override's levels, if the warning is about the state of an override.
+        scope: The rule's scope, if the warning is about the state of an override.
         data_source: The only data source that the warning concerns, if any.
     """
 
     kind: WarningKind
     key: KeyPath
     message: str
-    scope: Scope | LevelPath = ()
+    scope: Scope | None = None
     data_source: str | None = None
 
 
-def find_state_warnings(
-    rendering: Rendering, overrides: Iterable[Rule | RawOverride] | None = None
-) -> Iterator[OverrideWarning]:
+def find_state_warnings(rendering: Rendering, overrides: Iterable[Rule] | None = None) -> Iterator[OverrideWarning]:
     """Yield a warning for each blocked or shadowed override. By default, all of the node's overrides are checked.
 
     Two cases produce no warning here:
@@ -109,20 +102,29 @@ def find_state_warnings(
     - An override is held because its rollout failed or did not finish. ``find_hold_warnings`` reports it.
     """
     if overrides is None:
-        overrides = [*rendering.rules, *rendering.data.raw]
+        overrides = rendering.rules
         yield from find_blocking_entry_warnings(rendering)
     for override in overrides:
         node_state = compute_state(rendering, override)
         if not node_state.is_problem or node_state.is_held:
             continue
         kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
-        if isinstance(override, Rule):
-            message = f"{override} is {node_state}"
-            yield OverrideWarning(kind, override.key, message, override.scope, override.data_source)
-        else:
-            source, levels, key = override.address
-            subject = f"the raw override of {format_key([key])} {override.address.location}"
-            yield OverrideWarning(kind, (key,), f"{subject} is {node_state}", levels, source)
+        yield OverrideWarning(kind, override.key, f"{override} is {node_state}", override.scope, override.data_source)
+
+
+def format_warnings(warnings: Mapping[OverrideWarning, Iterable[str]]) -> list[str]:
+    """Return one line for each distinct message, with the IDs of the affected nodes.
+
+    The first warning of each kind precedes all others, so that a shortened list still shows every kind of problem.
+    """
+    node_ids: dict[tuple[WarningKind, str], dict[str, None]] = defaultdict(dict)
+    for warning, ids in warnings.items():
+        node_ids[warning.kind, warning.message] |= dict.fromkeys(ids)
+    lines_by_kind = defaultdict(list)
+    for (kind, message), unique_ids in node_ids.items():
+        lines_by_kind[kind].append(f"{message} ({format_node_ids(list(unique_ids))})" if unique_ids else message)
+    groups = lines_by_kind.values()
+    return [*(lines[0] for lines in groups), *(line for lines in groups for line in lines[1:])]
 
 
 def advise_forgetting(node_name: str) -> str:
@@ -141,8 +143,7 @@ def describe_failure(failure: FailedValue, subject: str) -> str:
 
     ``subject`` is the phrase that refers to the change in the message.
     """
-    advice = describe_unstoppable(failure.unstoppable) if failure.unstoppable else FAILURE_HINT
-    return f"{subject} failed {failure.circumstances}; {advice}"
+    return f"{subject} failed {failure.circumstances}; {FAILURE_HINT}"
 
 
 def describe_unfinished_change(key: KeyPath) -> str:
@@ -154,16 +155,10 @@ def find_hold_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
     """Yield a warning for each change that is held on the node because its rollout has not succeeded."""
     held = rendering.held
     for failure in held.failures:
-        subject = describe_change(failure.key) + ("" if failure.unstoppable else " is held, because it")
-        source = failure.unstoppable.data_source if failure.unstoppable else None
-        yield OverrideWarning(WarningKind.FAILED, failure.key, describe_failure(failure, subject), data_source=source)
+        message = describe_failure(failure, f"{describe_change(failure.key)} is held, because it")
+        yield OverrideWarning(WarningKind.FAILED, failure.key, message)
     for key in held.unfinished_keys:
         yield OverrideWarning(WarningKind.UNFINISHED, key, describe_unfinished_change(key))
-    for address in sorted(
-        {raw.address for raw in held.unstoppable} - {failure.unstoppable for failure in held.failures}
-    ):
-        message = f"{describe_change((address.key,))} has not passed a rollout; {describe_unstoppable(address)}"
-        yield OverrideWarning(WarningKind.UNFINISHED, (address.key,), message)
 
 
 def find_service_warnings(data: NodeData, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
@@ -192,7 +187,7 @@ def find_blocking_entry_warnings(rendering: Rendering) -> Iterator[OverrideWarni
         yield OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message)
 
 
-def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
+def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule]) -> Iterator[OverrideWarning]:
     """Yield a warning for each override that might be shadowed by Hiera data that is not in ConfigDB.
 
     A node's Hiera hierarchy can have entries whose contents configdb-sync has not read. If Hiera finds the key in one
@@ -210,16 +205,16 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule | RawOverri
 
 
 def find_other_name_warnings(
-    data: NodeData, overrides: Iterable[Rule | RawOverride], rules: Iterable[Rule]
+    data: NodeData, overrides: Iterable[Rule], rules: Iterable[Rule]
 ) -> Iterator[OverrideWarning]:
     """Yield a warning for each override of a setting that tasks also read under other names.
 
-    A name is omitted if a raw override in ``data``, or one of the active ``rules``, covers it on the node.
+    A name is omitted if one of the active ``rules`` covers it on the node.
     """
     names_by_key = {override.key: list_other_names(override.key, data.globals_keys or ()) for override in overrides}
     if not any(names_by_key.values()):
         return
-    covered_keys = [rule.key for rule in rules if rule.scope.matches(data.node)] + [raw.key for raw in data.raw]
+    covered_keys = [rule.key for rule in rules if rule.scope.matches(data.node)]
     for key, names in names_by_key.items():
         if missed := [name for name in names if not any(is_prefix(covered, name) for covered in covered_keys)]:
             message = (
@@ -243,7 +238,7 @@ def find_undeclared_source_warnings(data: NodeData) -> Iterator[OverrideWarning]
             yield OverrideWarning(WarningKind.BLOCKED, entry.key, message, data_source=entry.data_source)
 
 
-def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iterator[OverrideWarning]:
+def find_interpolation_warnings(overrides: Iterable[Rule]) -> Iterator[OverrideWarning]:
     """Yield a warning for each override whose value contains ``%{``, which starts a Hiera interpolation.
 
     A generated password may contain these characters by chance.
@@ -255,20 +250,6 @@ def find_interpolation_warnings(overrides: Iterable[Rule | RawOverride]) -> Iter
                 " with nothing; unless you intend that, choose another value"
             )
             yield OverrideWarning(WarningKind.INTERPOLATED, override.key, message)
-
-
-def find_literal_key_warnings(overrides: Iterable[RawOverride]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each raw override whose key was probably meant as a service option or nested key.
-
-    For example, a raw override of ``rabbit.user`` creates a top-level key with a dot in its name. It does not change
-    ``user`` in the ``rabbit`` block.
-    """
-    # Several levels or data sources may have the same mistake, which needs only one warning.
-    yield from dict.fromkeys(
-        OverrideWarning(WarningKind.LITERAL_KEY, override.key, message)
-        for override in overrides
-        for message in describe_literal_keys({override.address.key: override.value})
-    )
 
 
 def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
@@ -299,7 +280,7 @@ def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Mask
     for rule in rules:
         flag_key = (*rule.key[:-1], "secret")
         is_secret_option = get_option_title(rule.key) and masker.is_secret(rule.key)
-        if is_secret_option and all(other.key != flag_key for other in rule_set.rules):
+        if is_secret_option and all(other.key != flag_key for other in rule_set.leaves):
             message = f"Puppet may log the value on the nodes, unless you also set {format_key(flag_key)}=true"
             yield OverrideWarning(WarningKind.LOGGED_SECRET, rule.key, message)
 
@@ -368,14 +349,6 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
     Either an override hides a newer value from Fuel, or ``globals.yaml`` still contains a value that was computed from
     an earlier override.
     """
-    ledger = rendering.data.ledger
-    for source, key, _ in sorted(ledger.held_back):
-        message = (
-            f"a raw override in {source} still has the old value of {format_key(key)}, which Fuel has changed. Remove"
-            " the raw override with `configdb-sync config rm-override --node NODE --key KEY` (omit --node for the"
-            " environment level), and set rules instead"
-        )
-        yield OverrideWarning(WarningKind.HELD_BACK, key, message, data_source=source)
     for rule in rendering.rules:
         for source in sorted(find_hidden_list_sources(rendering, rule)):
             message = (
@@ -400,32 +373,6 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
                 f" {format_key(copy.key)} as well"
             )
         yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message)
-
-
-def find_held_back_values(data: NodeData, override: RawOverride, previous_values: Document) -> Iterator[HeldBackValue]:
-    """Yield the values in a raw override that hide a newer value from Fuel.
-
-    A raw override contains a whole block, including values that were only copied from Fuel, such as a password. If Fuel
-    later changes the password, the node still receives the old copy.
-
-    Fuel's changes are detected by comparing the current values with ``previous_values``, the values that were last
-    uploaded for the override's data source.
-    """
-    source, _, top_key = override.address
-    values = data.values[source]
-    keys = {
-        entry.key
-        for entry in data.ledger.held_back
-        if (entry.data_source, entry.key[0]) == (source, top_key)
-        and entry.digest == compute_digest(get_block_value(override.value, entry.key))
-    }
-    for key in find_changed_paths(previous_values.get(top_key, ABSENT), values.get(top_key, ABSENT), (top_key,)):
-        if is_json_equal(get_block_value(override.value, key), get_value(previous_values, key)):
-            keys.add(key)
-    for key in keys:
-        held_value = get_block_value(override.value, key)
-        if not is_json_equal(held_value, get_value(values, key)):
-            yield HeldBackValue(source, key, compute_digest(held_value))
 
 
 def find_changed_lists(data: NodeData, rule: Rule, previous_values: Documents) -> Iterator[ChangedList]:

@@ -1,4 +1,4 @@
-"""Convert the documents that earlier releases stored in ConfigDB. No other module knows their formats.
+"""Convert the documents that earlier releases stored in ConfigDB. No other package knows their formats.
 
 ========  ======  ==============  ===============================================================================
 document  format  releases        difference from the next format
@@ -7,35 +7,40 @@ rules     1       0.1.0, 0.1.1    No failed values.
 rules     2       0.1.2           ``failures`` has each failed value with the rules that the nodes use instead.
 rules     3       0.1.3, 0.1.4    ``attempts`` has the held values, and ``stable`` the previous overrides by key.
 rules     4       0.1.5           A hold with ``old_values`` is still a hold of format 3.
+rules     5       none            A mapping replaces the old value. Raw overrides are not rules.
 ledger    1, 2    up to 0.1.5     ``pending`` lists the blocks that an interrupted rendering was about to write.
 ========  ======  ==============  ===============================================================================
 
 Up to format 3, a hold kept certain *values* from the nodes, whereas it now freezes *keys*. Converting it therefore
-needs the nodes' data. Every read converts a document in memory, and the next write stores the result.
+needs the nodes' data, and so does converting raw overrides (see ``old_raw_blocks``). Every read converts a document in
+memory, and the next change or sync stores the result.
 
 This module performs no I/O.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, fields, replace
 from datetime import datetime
-from typing import Annotated
+from typing import Annotated, Protocol
 
 import msgspec
 
 from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.jsonvalues import Document
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, find_changed_paths
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.model.failures import ChangedLeaf, ChangedValue, FailedChange, FailedValue, Failure
 from configdb_sync.core.overrides.model.history_entries import FAILURE_ACTION
-from configdb_sync.core.overrides.model.holds import Copies, Hold, select_overlapping
-from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.holds import Copies, Hold, apply_holds, select_overlapping
+from configdb_sync.core.overrides.model.ledger import Ledger, compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet, check_rule_fields, parse_stored
-from configdb_sync.core.overrides.model.rules import ALL_NODES, Override, Rule, RuleID
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, RuleID, select_active_rules
 from configdb_sync.core.overrides.render.hold_copies import group_copies, sort_ids
 from configdb_sync.core.overrides.render.node_data import NodeData
-from configdb_sync.core.overrides.render.rendering import render
+from configdb_sync.core.overrides.render.rendering import get_blocks, is_applicable, render
+from configdb_sync.core.overrides.store.old_raw_blocks import OldRawBlock, OldRawBlocks
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -63,6 +68,7 @@ class _Version3Attempt:
 class _Version4Copies(Copies):
     """The previous overrides in a hold. A hold of values has only the digests of the raw overrides."""
 
+    raw: tuple[OldRawBlock, ...] = ()
     raw_digests: tuple[str, ...] = ()
 
 
@@ -94,31 +100,64 @@ def is_outdated(rules_document: Document) -> bool:
     return rules_document.get(formats.RULES.key) in range(1, formats.RULES.version)
 
 
-def parse_rules(
-    document: Document, read_nodes: Callable[[Collection[str]], Iterable[NodeData]], now: datetime
-) -> RuleSet:
-    """Parse a rules document of any format. Raises ``DamagedRulesError`` or ``NewerFormatError``.
+class StoredOverrides(Protocol):
+    """The part of ``OverrideStorage`` that provides the data for a conversion."""
 
-    ``read_nodes`` returns the data of all nodes, given the top-level keys. It is called only for a hold of values.
-    """
-    if not is_outdated(document):
-        return RuleSet.from_document(document)
+    def read_old_raw_blocks(self, rule_set: RuleSet, keys: Collection[str]) -> OldRawBlocks:
+        """Return the stored raw overrides, with the nodes' data for them and for the top-level ``keys``."""
+
+
+def convert_rules(document: Document, storage: StoredOverrides, now: datetime) -> RuleSet:
+    """Parse a rules document of an earlier format. Raises ``DamagedRulesError``."""
     document = formats.RULES.add_version(document)
     if "holds" in document:
         rule_set, holds = RuleSet.from_document(document), parse_stored(document["holds"], list[_Version4Hold])
     else:
         rule_set, holds = _parse_version_3(document)
-    keys = {key[0] for hold in holds if hold.old_values for key in hold.keys}
-    nodes = {data.node.id: data for data in read_nodes(keys)} if keys else {}
-    return replace(
-        rule_set,
-        holds=tuple(_convert_hold(hold, rule_set, nodes, now) for hold in holds),
-        # Release 0.1.2 also recorded each retry of a failed value. The reason of such an entry still says so.
-        history=tuple(
-            replace(change, action=FAILURE_ACTION) if change.action == "retry" else change
-            for change in rule_set.history
-        ),
+    history = tuple(
+        replace(
+            change,
+            # Release 0.1.2 also recorded each retry of a failed value. The reason of such an entry still says so.
+            action=FAILURE_ACTION if change.action == "retry" else change.action,
+            removed=_replace_mappings(change.removed),
+            added=_replace_mappings(change.added),
+        )
+        for change in rule_set.history
     )
+    rule_set = replace(rule_set, rules=_replace_mappings(rule_set.rules), history=history, holds=())
+    mappings = [rule for rule in rule_set.rules if rule.replace]
+    keys = {key[0] for key in (*(key for hold in holds for key in hold.keys), *(rule.key for rule in mappings))}
+    old = storage.read_old_raw_blocks(rule_set, keys)
+    rule_set = replace(
+        rule_set,
+        rules=tuple(sorted([*rule_set.rules, *old.convert(rule_set.rules, now)], key=lambda rule: rule.precedence)),
+        kept_mappings=tuple(rule.id for rule in mappings if any(_drops_keys(rule, data) for data in old.nodes)),
+    )
+    return replace(rule_set, holds=tuple(_convert_hold(hold, rule_set, old, now) for hold in holds))
+
+
+def convert_version(body: Document) -> Document:
+    """Convert a stored ``OverrideVersion`` of any format. Raises ``msgspec.ValidationError``."""
+    if "raw" not in msgspec.convert(body.get("copies"), dict[str, object]):
+        return body
+    # The number of levels is unknown here, and is nearly always 1.
+    return {**body, "copies": msgspec.to_builtins(_convert_copies(msgspec.convert(body["copies"], _Version4Copies), 1))}
+
+
+def _replace_mappings(rules: Iterable[Rule]) -> tuple[Rule, ...]:
+    return tuple(replace(rule, replace=isinstance(rule.value, dict)) for rule in rules)
+
+
+def _drops_keys(rule: Rule, data: NodeData) -> bool:
+    values = (get_value(document, rule.key) for document in data.values.values() if rule.scope.matches(data.node))
+    return any(
+        get_value(rule.value, path) is ABSENT for value in values for path in find_changed_paths(value, rule.value)
+    )
+
+
+def _convert_copies(copies: _Version4Copies, level_count: int) -> Copies:
+    rules = (*(block.to_rule(level_count) for block in copies.raw), *_replace_mappings(copies.rules))
+    return Copies(node_ids=copies.node_ids, rules=rules)
 
 
 def _parse_version_3(document: Document) -> tuple[RuleSet, list[_Version4Hold]]:
@@ -180,34 +219,64 @@ def _convert_failures(
     return attempts, [_Version3Entry(key=key, rules=tuple(rules.values())) for key, rules in rules_by_key.items()]
 
 
-def _convert_hold(hold: _Version4Hold, rule_set: RuleSet, nodes: Mapping[str, NodeData], now: datetime) -> Hold:
+def _convert_hold(hold: _Version4Hold, rule_set: RuleSet, old: OldRawBlocks, now: datetime) -> Hold:
     """Return a hold of keys that gives all existing nodes the same values as ``hold``."""
-    if not hold.old_values:
-        groups = tuple(Copies(node_ids=old.node_ids, rules=old.rules, raw=old.raw) for old in hold.copies)
-        return Hold(hold.keys, groups, hold.free_ids, hold.rollout_id)
+    groups = tuple(_convert_copies(copies, old.level_count) for copies in hold.copies)
+    converted = Hold(hold.keys, groups, hold.free_ids, hold.rollout_id)
+    blocks = select_overlapping(old.whole_rules, hold.keys)
+    blocks.update(rule for copies in groups for rule in copies.rules if rule.scope.is_level)
+    if not (hold.old_values or blocks):
+        return converted
+    # A raw override was held as a whole.
+    keys = tuple(dict.fromkeys([*hold.keys, *sorted(rule.key for rule in blocks)]))
+    nodes = {data.node.id: data for data in old.nodes}
     copies, free_ids = {}, {*hold.free_ids}
     for node_id, data in nodes.items():
-        kept = _list_kept_overrides(hold, data, render(data, replace(rule_set, holds=()), now).used_overrides)
-        own_hold = Hold(hold.keys, (Copies.build(select_overlapping(kept, hold.keys)),))
-        rendering = render(data, replace(rule_set, holds=(own_hold,)), now)
-        copies[node_id] = select_overlapping(rendering.used_overrides, hold.keys)
-        if not rendering.held.causes:
+        leaves = select_overlapping(select_active_rules(rule_set.rules, data.node, now), keys)
+        current = {rule for rule in leaves if not rule.scope.is_level}
+        current.update(rule for rule in select_overlapping(old.whole_rules, keys) if rule.scope.matches(data.node))
+        if hold.old_values:
+            kept = _list_kept_overrides(hold, data, current)
+        else:
+            kept = [*apply_holds(current, [replace(converted, free_ids=())], data.node)]
+        copies[node_id] = _convert_kept_blocks(select_overlapping(kept, keys), current, leaves, data)
+        own_hold = Hold(keys, (Copies.build(copies[node_id]),))
+        if hold.old_values and not render(data, replace(rule_set, holds=(own_hold,)), now).held.causes:
             free_ids.add(node_id)
     # A node that is added later must not get the held values, even if no failure has been recorded for them.
     unproven = replace(rule_set, rollout_values=(*rule_set.rollout_values, *hold.old_values))
-    return Hold(hold.keys, group_copies(copies, nodes, unproven), sort_ids(free_ids), hold.rollout_id)
+    return Hold(keys, group_copies(copies, nodes, unproven), sort_ids(free_ids), hold.rollout_id)
 
 
-def _list_kept_overrides(hold: _Version4Hold, data: NodeData, overrides: Collection[Override]) -> list[Override]:
+def _convert_kept_blocks(kept: set[Rule], current: set[Rule], leaves: set[Rule], data: NodeData) -> set[Rule]:
+    """Return a held node's overrides, with the converted ``leaves`` in place of each raw block that is not held."""
+    for block in (rule for rule in current if rule.scope.is_level):
+        is_own, (key,) = block.scope.kind == "node-level", block.key
+        # These two kinds of raw override could not be held.
+        if block in kept or is_own or not (get_blocks(data.values, key) or key == CONFIGURATION_KEY):
+            kept = {rule for rule in kept if rule.id != block.id}
+            kept.update(
+                leaf
+                for leaf in leaves
+                if (leaf.scope, leaf.key[0]) == (block.scope, key) and (is_own or leaf.data_source == block.data_source)
+            )
+    return {rule for rule in kept if is_applicable(data, rule)}
+
+
+def _list_kept_overrides(hold: _Version4Hold, data: NodeData, overrides: Collection[Rule]) -> list[Rule]:
     """Apply a hold of values to a node's overrides. It affects only those that would set one of its values."""
     copies = next((group for group in hold.copies if data.node.id in group.node_ids), hold.copies[0])
     values = [value for value in hold.old_values if (value.removed_scope or ALL_NODES).matches(data.node)]
-    changed = [other for other in overrides if isinstance(other, Rule) or other.digest not in copies.raw_digests]
+    changed = [
+        other
+        for other in overrides
+        if not other.scope.is_level or compute_digest(other.value) not in copies.raw_digests
+    ]
     setters = [override for override in changed if any(value.is_partly_set_by(override) for value in values)]
     removed_keys = {value.key for value in values if value.removed_scope} - {override.key for override in overrides}
     keys = {override.key for override in setters} | removed_keys
-    ignored = {*setters, *(rule for rule in overrides if isinstance(rule, Rule) and rule.key in keys)}
+    ignored = {*setters, *(rule for rule in overrides if not rule.scope.is_level and rule.key in keys)}
     return [
         *(other for other in overrides if other not in ignored),
-        *(rule for rule in copies.rules if rule.key in keys),
+        *(rule for rule in _replace_mappings(copies.rules) if rule.key in keys),
     ]

@@ -90,8 +90,7 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
         return tuple(value for value in values if not any(map(value.is_partly_set_by, purged_rules)))
 
     def drop_purged_copies(copies: Copies) -> Copies:
-        raw = tuple(raw for raw in copies.raw if raw.data_source not in sources)
-        return replace(copies, rules=drop_purged(copies.rules), raw=raw)
+        return replace(copies, rules=drop_purged(copies.rules))
 
     holds = (replace(hold, copies=tuple(map(drop_purged_copies, hold.copies))) for hold in rule_set.holds)
     failures = (change.select(drop_purged_values(change.values)) for change in rule_set.failures)

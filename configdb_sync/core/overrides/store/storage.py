@@ -16,28 +16,45 @@ import msgspec
 
 from configdb_sync.basics.common import failpoints, formats
 from configdb_sync.basics.common.clock import Clock, SystemClock
-from configdb_sync.basics.common.jsonvalues import Document, Json, dumps, is_json_equal
+from configdb_sync.basics.common.jsonvalues import (
+    ABSENT,
+    Document,
+    Json,
+    JsonOrAbsent,
+    dumps,
+    hash_value,
+    is_json_equal,
+)
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath, parse_level_path
+from configdb_sync.basics.common.names import (
+    BOOKKEEPING_DATA_SOURCE,
+    HIERARCHY_KEY,
+    LevelPath,
+    parse_level_path,
+)
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.document_cache import DocumentCache
+from configdb_sync.configdb.client.edits import replace_blocks
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, TaggedDocument
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.storage import load_inventory
 from configdb_sync.core.overrides.model.history_entries import BlockID, Change
 from configdb_sync.core.overrides.model.ledger import BlockDigest, Ledger, compute_digest
+from configdb_sync.core.overrides.model.raw_documents import RawDocument, find_outside_edits
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError, RuleSet
+from configdb_sync.core.overrides.model.rules import Scope
 from configdb_sync.core.overrides.model.secrets import build_masker
 from configdb_sync.core.overrides.options.node_services import find_missing_types
-from configdb_sync.core.overrides.render.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.store import conversion
 from configdb_sync.core.overrides.store.archive import HistoryArchive
+from configdb_sync.core.overrides.store.old_raw_blocks import OldRawBlocks
 from configdb_sync.errors import (
     ConcurrentChangeError,
     ConfigDBSyncError,
@@ -65,13 +82,14 @@ class OverrideStorage:
     """The overrides of one environment. Every method may raise ``ConfigDBError``.
 
     ``definitions`` maps the environment's data sources, including ``bookkeeping``, to their IDs. ``clock`` decides
-    which rules have expired when holds are converted.
+    which rules have expired when an old document is converted.
     """
 
     client: ConfigDBClient
     environment_id: int
     definitions: Mapping[str, int]
     clock: Clock = field(default_factory=SystemClock)
+    _converted: dict[str, RuleSet] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @classmethod
     def open(cls, client: ConfigDBClient, environment_id: int) -> OverrideStorage:
@@ -94,6 +112,11 @@ class OverrideStorage:
         return BOOKKEEPING_DATA_SOURCE in self.definitions or self.client.get_capabilities().supports_updates
 
     @property
+    def has_converted_rules(self) -> bool:
+        """Whether this object has read a rules document of an earlier format."""
+        return bool(self._converted)
+
+    @property
     def archive(self) -> HistoryArchive:
         """The changes that no longer fit in the rules document."""
         return HistoryArchive(self.client, self.environment_id)
@@ -106,7 +129,7 @@ class OverrideStorage:
             yield from self.archive.iter_changes(last_archived)
 
     def find_last_changes(self, rule_set: RuleSet, blocks: Mapping[BlockID, Json]) -> dict[BlockID, Change]:
-        """Return the change that gave each of these values or raw overrides its current content.
+        """Return the change that gave each of these blocks its current content.
 
         A block is omitted if that change is unknown. Syncs are not recorded as changes, and neither are the writes of
         other tools to an external ConfigDB.
@@ -129,17 +152,12 @@ class OverrideStorage:
 
     def parse_rules(self, document: Document) -> RuleSet:
         """Parse a rules document of any format. Raises ``DamagedRulesError`` or ``NewerFormatError``."""
-        return conversion.parse_rules(document, self.read_all_nodes, self.clock.now())
-
-    def store_converted_holds(self) -> None:
-        """Store the holds in the current format, unless they have it already. The environment lock is required.
-
-        Their conversion depends on the nodes' values and raw overrides, so call this before changing either.
-        """
-        if BOOKKEEPING_DATA_SOURCE in self.definitions:
-            document, etag = self.read_rules_document()
-            if conversion.is_outdated(document) and (rule_set := self.parse_rules(document)).holds:
-                self.write_rules(rule_set, document, etag, has_history_entry=False)
+        if not conversion.is_outdated(document):
+            return RuleSet.from_document(document)
+        # The conversion reads every level, so it is not repeated.
+        if (digest := hash_value(document)) not in self._converted:
+            self._converted[digest] = conversion.convert_rules(document, self, self.clock.now())
+        return self._converted[digest]
 
     def read_rules_for_levels(self, level_paths: Iterable[LevelPath]) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if the rules document is unreadable or has been lost.
@@ -243,6 +261,16 @@ class OverrideStorage:
             return rule_set.history[-1] in stored.history
         return stored.is_same_version(rule_set)
 
+    def finish_targets(self, rendered: RuleSet) -> None:
+        """Record that the ``unfinished`` targets of these rules have been rendered. A later change does so itself."""
+        document, etag = self.read_rules_document()
+        if document.get("unfinished") and document.get("revision") == rendered.revision:
+            with suppress(PreconditionError):
+                definition = self.definitions[BOOKKEEPING_DATA_SOURCE]
+                self.client.put_overrides(
+                    self.environment_id, (), definition, {**document, "unfinished": []}, if_match=etag
+                )
+
     def check_formats(self, level_paths: Iterable[LevelPath]) -> None:
         """Raise ``NewerFormatError`` if a newer configdb-sync release has stored internal data at these levels."""
         for levels in level_paths if BOOKKEEPING_DATA_SOURCE in self.definitions else ():
@@ -277,10 +305,12 @@ class OverrideStorage:
             known=known,
         )
 
-    def write_rendering(self, rendering: Rendering, revision: int, sources: Collection[str]) -> bool:
+    def write_rendering(
+        self, rendering: Rendering, revision: int, sources: Collection[str], comment: str = RENDER_COMMENT
+    ) -> bool:
         """Store a node's rendered blocks in the given data sources, and return whether anything was written.
 
-        A block that is not listed in the node's ledger is treated as a raw override. To be safe after a crash, a block
+        A block that is not listed in the node's ledger is adopted as a raw override. To be safe after a crash, a block
         is added to the ledger before it is written, and remains listed until it has been removed. For example,
         changing the ``debug`` block from A to B takes three writes:
 
@@ -298,11 +328,7 @@ class OverrideStorage:
         Raises ``ConflictError`` if someone else changed one of the blocks after it was read.
         """
         levels, ledger = rendering.data.node.levels, rendering.data.ledger
-        new_blocks = frozenset(
-            BlockDigest(source, key, compute_digest(block))
-            for source in sources
-            for key, block in rendering.overrides.get(source, {}).items()
-        )
+        new_blocks = _digest_blocks({source: rendering.get_blocks_to_store(source) for source in sources})
         added_blocks = new_blocks - ledger.rendered
         obsolete_blocks = {block for block in ledger.rendered - new_blocks if block.data_source in sources}
         if revision < ledger.revision and (added_blocks or obsolete_blocks):
@@ -315,7 +341,7 @@ class OverrideStorage:
                 known=TaggedDocument(json.loads(ledger_text), etag),
             )
             failpoints.hit("render-announced")
-        changed_sources = self._write_changed_documents(rendering, sources)
+        changed_sources = self._write_changed_documents(rendering, sources, comment)
         # A block that another master had announced may have been written here too.
         written_blocks = added_blocks | {
             block
@@ -335,14 +361,14 @@ class OverrideStorage:
             self.update_ledger(levels, record_written_blocks, reread=True)
         return is_changed
 
-    def _write_changed_documents(self, rendering: Rendering, sources: Collection[str]) -> list[str]:
+    def _write_changed_documents(self, rendering: Rendering, sources: Collection[str], comment: str) -> list[str]:
         """Store the override documents whose rendered blocks have changed, and return their data sources."""
         node = rendering.data.node
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
             known = rendering.data.stored_overrides.get(source)
             self._update_overrides_document(
-                node.levels, source, partial(rendering.update_document, source), known=known
+                node.levels, source, partial(rendering.update_document, source), known=known, comment=comment
             )
             _LOG.debug(
                 "node %s: stored the overrides of %s, because the values from rules have changed", node.id, source
@@ -374,13 +400,9 @@ class OverrideStorage:
         """Raise ``ConflictError`` if someone else has rendered a node since its data was read."""
         levels = data.node.levels
         blocks = {entry for entry in self.read_ledger(levels).rendered if data.keys is None or entry.key in data.keys}
-        # A block that was replaced between reading it and reading the ledger looks like a raw override.
-        raw_blocks = {
-            BlockDigest(raw.address.data_source, raw.address.key, compute_digest(raw.value))
-            for raw in data.raw
-            if raw.address.levels == levels
-        }
-        if blocks != data.ledger.rendered or self._select_stored_blocks(levels, raw_blocks) != raw_blocks:
+        # A block that was replaced between reading it and reading the ledger looks foreign.
+        foreign_blocks = _digest_blocks(data.foreign)
+        if blocks != data.ledger.rendered or self._select_stored_blocks(levels, foreign_blocks) != foreign_blocks:
             raise ConcurrentChangeError(
                 "someone else updated the node's overrides at the same time", hint="run `configdb-sync sync`"
             )
@@ -431,7 +453,6 @@ class OverrideStorage:
                 keys,
                 gaps=source_order.gaps,
                 missing_types=find_missing_types(node, source_order.facts.scope, node_hierarchy.option_types),
-                can_render=self.can_render,
             )
             # A change holds the data of all nodes in memory, so keep only the documents that it is likely to write.
             stored_overrides = {
@@ -442,31 +463,21 @@ class OverrideStorage:
             stored_ledger = dumps(ledger_document), ledger_etag
             yield replace(data, stored_overrides=stored_overrides, stored_ledger=stored_ledger)
 
-    def read_all_nodes(self, keys: Collection[str] | None = None) -> Iterator[NodeData]:
-        """Like ``read_nodes``, for every node of an environment that has rules."""
+    def read_sample_documents(self, inventory: Inventory, scope: Scope) -> Iterator[Document]:
+        """Yield the values of one node per combination of roles in the scope, for finding similar keys."""
+        one_per_role_set = {node.roles: node for node in inventory.nodes if scope.matches(node)}
+        for data in self.read_nodes(one_per_role_set.values(), LayerBuilder(inventory.data_sources)):
+            yield from data.values.values()
+
+    def load_inventory(self) -> Inventory:
+        """Return the nodes of an environment that has rules."""
         # The defaults are only placeholders. Rules can only exist after a sync, which stores the real settings.
-        inventory = load_inventory(self.client, self.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={})
-        return self.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources), keys)
+        return load_inventory(self.client, self.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={})
 
-    def has_overrides(self, levels: LevelPath) -> bool:
-        """Return whether a level has a raw override, or a ledger (a record of rendered and synced overrides)."""
-        return self.read_ledger(levels) != Ledger() or bool(self.read_raw_overrides(levels))
-
-    def read_raw_overrides(self, levels: LevelPath) -> list[RawOverride]:
-        """Return the raw overrides that are stored at exactly this level."""
-        documents = DocumentCache(self.client, self.environment_id)
-        etags = self.client.get_etags(self.environment_id, levels)
-        blocks = [
-            (source, key, block)
-            for source in self.data_sources
-            for key, block in documents.read(levels, self.definitions[source], "overrides", etags).items()
-        ]
-        ledger = self.read_ledger(levels) if blocks else Ledger()
-        return [
-            RawOverride(RawAddress(source, levels, key), block)
-            for source, key, block in blocks
-            if not ledger.is_rendered(source, key, block)
-        ]
+    def read_all_nodes(self) -> Iterator[NodeData]:
+        """Like ``read_nodes``, for every node of an environment that has rules."""
+        inventory = self.load_inventory()
+        return self.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources))
 
     def _update_overrides_document(
         self,
@@ -476,24 +487,73 @@ class OverrideStorage:
         *,
         reread: bool = False,
         known: TaggedDocument | None = None,
+        comment: str = RENDER_COMMENT,
     ) -> None:
         address = self._build_address(levels, source)
         changes.update_document(
-            self.client, address, update, kind=OVERRIDES, reason=RENDER_COMMENT, reread=reread, known=known
+            self.client, address, update, kind=OVERRIDES, reason=comment, reread=reread, known=known
         )
 
-    def list_raw_addresses(self, inventory: Inventory) -> list[RawAddress]:
-        """Return the addresses of all raw overrides, without reading any node's values."""
-        paths = [(), *inventory.vacant_levels, *(node.levels for node in inventory.nodes)]
+    def iter_raw_documents(
+        self, rule_set: RuleSet, inventory: Inventory, paths: Iterable[LevelPath] | None = None
+    ) -> Iterator[RawDocument]:
+        """Yield the raw documents that have outside edits, at ``paths`` and above them or else at all levels."""
+        is_complete = paths is None
+        paths = [(), *inventory.vacant_levels, *(node.levels for node in inventory.nodes)] if paths is None else paths
         # ConfigDB identifies a document by its innermost level, so keep one path for each innermost level.
         paths_by_level = {path[:depth][-1:]: path[:depth] for path in paths for depth in range(len(path) + 1)}
-        if self.client.keeps_versions:
-            used_levels = {
-                parse_level_path(document.level_path)[-1:]
-                for document in self.client.list_overrides(self.environment_id)
+        if is_complete and self.client.keeps_versions:
+            stored = {
+                parse_level_path(item.level_path)[-1:] for item in self.client.list_overrides(self.environment_id)
             }
-            paths_by_level = {level: path for level, path in paths_by_level.items() if level in used_levels}
-        return [override.address for path in paths_by_level.values() for override in self.read_raw_overrides(path)]
+            paths_by_level = {
+                key: path for key, path in paths_by_level.items() if key in stored or rule_set.list_raw_rules(path)
+            }
+        for levels in paths_by_level.values():
+            documents = self.read_raw_documents(rule_set, inventory, levels, self.data_sources)
+            yield from (document for document in documents if document.edits)
+
+    def read_raw_documents(
+        self, rule_set: RuleSet, inventory: Inventory, levels: LevelPath, sources: Collection[str]
+    ) -> Iterator[RawDocument]:
+        """Yield the raw documents of these data sources at one level."""
+        scope = rule_set.get_scope(levels, len(inventory.addresses.levels))
+        etags = self.client.get_etags(self.environment_id, levels) if len(sources) > 1 else None
+        documents = DocumentCache(self.client, self.environment_id)
+        stored = {source: documents.read(levels, self.definitions[source], "overrides", etags) for source in sources}
+        needs_ledger = scope.kind == "node-level" and (any(stored.values()) or rule_set.list_raw_rules(levels))
+        ledger = self.read_ledger(levels) if needs_ledger else None
+        for source, document in stored.items():
+            edits = find_outside_edits(rule_set, levels, source, document, ledger)
+            if edits and ledger:
+                # Another master may have replaced a rendered block between the two reads.
+                again = self.client.get_overrides(self.environment_id, levels, self.definitions[source])
+                edits = {key: block for key, block in edits.items() if is_json_equal(block, again.get(key, ABSENT))}
+            yield RawDocument(scope, source, rule_set.get_sent_document(levels, source), edits)
+
+    def read_old_raw_blocks(self, rule_set: RuleSet, keys: Collection[str]) -> OldRawBlocks:
+        """Return the raw overrides that an earlier release has left, with the nodes' data for them and for ``keys``."""
+        inventory = self.load_inventory()
+        blocks = {
+            (document.data_source, document.scope.levels, OVERRIDES, key): block
+            for document in self.iter_raw_documents(NO_RULES, inventory)
+            for key, block in document.content.items()
+        }
+        keys = {*keys, *(key for *_, key in blocks)}
+        nodes = self.read_nodes(inventory.nodes if keys else (), LayerBuilder(inventory.data_sources), keys)
+        return OldRawBlocks(
+            blocks, self.find_last_changes(rule_set, blocks), list(nodes), len(inventory.addresses.levels)
+        )
+
+    def write_sent_blocks(self, scope: Scope, source: str, blocks: Mapping[str, JsonOrAbsent], comment: str) -> None:
+        """Store or delete blocks of a raw document at a level that has no node, and is therefore not rendered."""
+        self.claim_blocks(scope, source, blocks)
+        self._update_overrides_document(scope.levels, source, partial(replace_blocks, blocks=blocks), comment=comment)
+
+    def claim_blocks(self, scope: Scope, source: str, blocks: Mapping[str, JsonOrAbsent]) -> None:
+        """List blocks in the ledger at a node's level, so that a later sync notices if a tool deletes them."""
+        if scope.kind == "node-level" and (digests := _digest_blocks({source: replace_blocks({}, blocks)})):
+            self.update_ledger(scope.levels, lambda ledger: replace(ledger, rendered=ledger.rendered | digests))
 
     def _select_stored_blocks(self, levels: LevelPath, blocks: Collection[BlockDigest]) -> set[BlockDigest]:
         """Return the subset of ``blocks`` that is currently stored in the node's override documents."""
@@ -511,6 +571,11 @@ class OverrideStorage:
         if source not in self.definitions:
             raise UnknownNameError(f"environment {self.environment_id} has no data source {source!r}")
         return DocumentAddress(self.environment_id, levels, source, self.definitions[source], innermost=True)
+
+
+def _digest_blocks(documents: Documents) -> frozenset[BlockDigest]:
+    blocks = ((source, key, block) for source, document in documents.items() for key, block in document.items())
+    return frozenset(BlockDigest(source, key, compute_digest(block)) for source, key, block in blocks)
 
 
 def _omit_etag(values: Document, overrides: TaggedDocument) -> tuple[Document, Document]:

@@ -23,9 +23,10 @@ from configdb_sync.core.overrides.model.failures import FailedChange
 from configdb_sync.core.overrides.model.holds import Copies
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.model.rules import ALL_NODES, Override, Rule
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render, render_overrides
+from configdb_sync.core.overrides.store.conversion import convert_version
 from configdb_sync.core.overrides.tracking.pending import find_pending_sources
 from configdb_sync.core.overrides.tracking.states import NO_OVERRIDE, NOT_WRITTEN, KeyDeployment, TrackedNode
 
@@ -44,7 +45,7 @@ class OverrideVersion:
 
     def applies_to(self, node: Node) -> bool:
         """Return whether a node can have this version. Nodes with the same values may have different rules."""
-        return all(override.applies_to(node) for override in self.copies.overrides)
+        return all(override.scope.matches(node) for override in self.copies.rules)
 
     def encode(self) -> bytes:
         """Serialize the version for the state database."""
@@ -54,8 +55,8 @@ class OverrideVersion:
 def list_versions(rendering: Rendering) -> list[OverrideVersion]:
     """Return the versions of the overrides that a rendering applies."""
     digests = rendering.digests
-    overrides_by_root: dict[KeyPath, list[Override]] = defaultdict(list)
-    for override in rendering.used_overrides:
+    overrides_by_root: dict[KeyPath, list[Rule]] = defaultdict(list)
+    for override in rendering.used_rules:
         if override.key in digests:
             parents = (override.key[:length] for length in range(1, len(override.key) + 1))
             overrides_by_root[next(key for key in parents if key in digests)].append(override)
@@ -70,7 +71,7 @@ def decode_versions(bodies: Mapping[int, bytes]) -> dict[int, OverrideVersion]:
     versions = {}
     for number, body in bodies.items():
         try:
-            versions[number] = msgspec.convert(decompress_json(body), OverrideVersion)
+            versions[number] = msgspec.convert(convert_version(decompress_json(body)), OverrideVersion)
         except ValueError, msgspec.ValidationError:
             _LOG.info("the stored overrides in row %d are damaged", number)
     return versions
@@ -86,7 +87,7 @@ def select_needed(versions: Mapping[int, OverrideVersion], nodes: Collection[Tra
     newest = {}
     for number, version in sorted(versions.items()):
         if all(key in unverified_keys for key, _ in version.digests - digests):
-            newest[version.digests, tuple(override.id for override in version.copies.overrides)] = number
+            newest[version.digests, tuple(override.id for override in version.copies.rules)] = number
     return set(newest.values())
 
 
@@ -132,14 +133,14 @@ class DeployedOverrides:
     def render(self, data: NodeData, keys: Collection[KeyPath], digests: Mapping[KeyPath, str]) -> Rendering:
         """Render the overrides that overlap ``keys`` and have these digests, or else those in the node's files."""
         pairs = set(digests.items())
-        overrides: list[Override] = []
+        overrides: list[Rule] = []
         for key, digest in digests.items():
             if digest == NO_OVERRIDE or not overlaps_any(key, keys):
                 continue
             versions = self._versions.get(key, {}).get(digest, ())
             if own_versions := [version for version in versions if version.applies_to(data.node)]:
                 closest = min(own_versions, key=lambda version: (len(version.digests - pairs), -len(version.digests)))
-                overrides += (override for override in closest.copies.overrides if override.key == key)
+                overrides += (override for override in closest.copies.rules if override.key == key)
             else:
                 overrides += self._find_in_files(data, key, digest)
         return render_overrides(data, overrides)
@@ -153,14 +154,14 @@ class DeployedOverrides:
             digests.insert(0, entry.digest)
         return [*digests, entry.former_digest, entry.digest]
 
-    def _find_in_files(self, data: NodeData, key: KeyPath, digest: str) -> Iterator[Override]:
+    def _find_in_files(self, data: NodeData, key: KeyPath, digest: str) -> Iterator[Rule]:
         """Yield overrides for a key whose version is not on record: a known rule, or else the values in the files.
 
         This is needed after the state database was lost, for example.
         """
         synced = {entry.data_source: entry.digest for entry in data.synced_digests if entry.key == key}
-        known_rules = (*self.rule_set.rules, *self.rule_set.former_rules)
-        rules = [rule for rule in known_rules if rule.key == key and rule.applies_to(data.node)]
+        known_rules = (*self.rule_set.leaves, *self.rule_set.former_rules)
+        rules = [rule for rule in known_rules if rule.key == key and rule.scope.matches(data.node)]
         for rule in rules:
             is_in_files = digest == NOT_WRITTEN and {*synced.values()} == {compute_digest(rule.target)}
             if is_in_files or render_overrides(data, [rule]).digests.get(key) == digest:
@@ -170,7 +171,7 @@ class DeployedOverrides:
         if rendering.digests.get(key) != digest:
             self.missing[key].add(data.node.id)
         if not find_pending_sources(rendering, key):
-            yield from (override for override in rendering.used_overrides if override.key == key)
+            yield from (override for override in rendering.used_rules if override.key == key)
             return
         written = self.load_written_values(data.node.id)
         for source in synced:
@@ -181,6 +182,7 @@ class DeployedOverrides:
                     key=key,
                     value=None if value is ABSENT else value,
                     remove=value is ABSENT,
+                    replace=isinstance(value, dict),
                     data_source=source,
                     reason="the value that was in the node's file",
                     author="configdb-sync",

@@ -20,7 +20,7 @@ from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.model.ledger import CopiedValue, KeyDigest, compute_digest
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.render.derived_values import iter_results
-from configdb_sync.core.overrides.render.node_data import Documents, NodeData, RawOverride
+from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.states import InputDigest, TrackedNode
 
@@ -34,8 +34,8 @@ def digest_inputs(rendering: Rendering, tracked_keys: Iterable[KeyPath]) -> froz
     The rendering must already be stored. If it is restricted to certain top-level keys, only those keys are covered.
     """
     data, ledger = rendering.data, rendering.data.ledger
-    entries: tuple[Rule | RawOverride | KeyDigest | CopiedValue, ...]
-    entries = (*rendering.rules, *data.raw, *ledger.synced, *ledger.copied)
+    entries: tuple[Rule | KeyDigest | CopiedValue, ...]
+    entries = (*rendering.rules, *ledger.synced, *ledger.copied)
     keys = _expand_option_keys(
         [*tracked_keys, *(entry.key for entry in entries), *(copy.input_key for copy in ledger.copied)]
     )
@@ -80,7 +80,7 @@ def _digest_node(data: NodeData) -> InputDigest:
 
 def _digest_key(rendering: Rendering, key: KeyPath) -> InputDigest:
     data = rendering.data
-    raw = [[entry.address, entry.hidden_by, entry.value] for entry in data.raw if entry.address.key == key[0]]
+    foreign = _follow_path(data.foreign, key[:1])
     # Use the digests from the last sync. The watcher's observations are stored in `TrackedNode.check`, and can be
     # discarded without the node being rendered again.
     synced = data.synced_digests
@@ -91,7 +91,7 @@ def _digest_key(rendering: Rendering, key: KeyPath) -> InputDigest:
         if path[0] == key[0]
         for source in sources
     )
-    digest = compute_digest([_follow_path(data.values, key), _follow_path(data.rendered, key), raw, synced_entries])
+    digest = compute_digest([_follow_path(data.values, key), _follow_path(data.rendered, key), foreign, synced_entries])
     if hiding_values := [
         [block.data_source, *path, compute_digest(get_value(block.base_value, path[1:]))]
         for block in data.hiding_blocks

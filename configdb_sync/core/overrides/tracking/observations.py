@@ -11,14 +11,19 @@ from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, hash_value, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.options.node_services import is_service_missing
 from configdb_sync.core.overrides.options.service_options import ServiceOption, list_options, strip_ensure_present
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
-from configdb_sync.core.overrides.tracking.pending import forecast_expiries, list_pending_keys, locate_pending_keys
+from configdb_sync.core.overrides.tracking.pending import (
+    find_pending_sources,
+    forecast_expiries,
+    list_pending_keys,
+    locate_pending_keys,
+)
 from configdb_sync.core.overrides.tracking.states import (
     NO_OVERRIDE,
     NOT_WRITTEN,
@@ -40,6 +45,7 @@ class KeyObservation(NamedTuple):
         former_options: The service options under the key before the sync.
         fuel_digest: The digest of the value from Fuel, if the files contained that value both before and after the
             sync.
+        is_split: The key's override was replaced by overrides of its leaves, which give the files the same content.
     """
 
     key: KeyPath
@@ -49,6 +55,7 @@ class KeyObservation(NamedTuple):
     options: frozenset[ServiceOption] = frozenset()
     former_options: frozenset[ServiceOption] = frozenset()
     fuel_digest: str | None = None
+    is_split: bool = False
 
 
 class NodeObservation(NamedTuple):
@@ -191,6 +198,7 @@ def observe_keys(
                 options=list_options(rendering.effective, key),
                 former_options=list_options(before, key),
                 fuel_digest=fuel_digest,
+                is_split=is_written and not changed_sources and _is_split(rendering, key),
             )
         )
     return tuple(map(intern_value, observations))
@@ -205,6 +213,12 @@ def select_restored_keys(
     """
     written_keys = (entry for entry in keys if entry.changed_sources and entry.digest not in {NO_OVERRIDE, NOT_WRITTEN})
     return tuple(entry for entry in written_keys if tracked_digests.get(entry.key) == entry.digest)
+
+
+def _is_split(rendering: Rendering, key: KeyPath) -> bool:
+    if key in rendering.digests or all(entry.key != key for entry in rendering.data.synced_digests):
+        return False
+    return any(is_prefix(key, leaf) for leaf in rendering.digests) and not find_pending_sources(rendering, key)
 
 
 def _digest_fuel_value(rendering: Rendering, key: KeyPath) -> str | None:
@@ -246,6 +260,6 @@ def _normalize(key: KeyPath, value: JsonOrAbsent) -> JsonOrAbsent:
     """Normalize a value for comparison, ignoring differences that do not require a deployment.
 
     Two things are ignored: ``ensure: present``, which is Puppet's default, and the empty ``configuration``
-    mapping that is used to hide a raw override.
+    mapping that hides a raw override from a node.
     """
     return ABSENT if key == (CONFIGURATION_KEY,) and value == {} else strip_ensure_present(key, value)

@@ -10,9 +10,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.interning import intern_value
-from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.common.jsonvalues import find_changed_paths, is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import get_value, is_prefix
+from configdb_sync.core.inventory.keys import get_value, is_prefix, overlaps_any
 from configdb_sync.core.overrides.model.ledger import KeyDigest, compute_digest
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
@@ -52,7 +52,7 @@ def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
     """
     seen = [entry for entry in rendering.data.ledger.synced if is_prefix(entry.key, key)]
     sources = {*rendering.targets.get(key, ()), *(entry.data_source for entry in seen if entry.key == key)}
-    # The key may have been synced as part of a larger override, such as a raw override that a rule has since replaced.
+    # The key may have been synced as part of a larger override, such as a mapping that has since been split.
     confirmed_sources = {
         entry.data_source for entry in seen if entry == _digest_key(rendering.effective, entry.key, entry.data_source)
     }
@@ -152,20 +152,26 @@ def iter_key_states(
 ) -> Iterator[KeyState]:
     """Yield each key's state from ``compute_key_states``, together with the affected data sources."""
     data = rendering.data
-    for key, state in compute_key_states(rendering, deployments).items():
+    states = compute_key_states(rendering, deployments)
+    for key, state in states.items():
         if state.state is State.PENDING:
             sources: Sequence[str] = find_pending_sources(rendering, key)
         else:
             sources = rendering.targets.get(key) or _find_former_sources(data, rule_set, key)
         yield KeyState(data.node.id, key, sources, state.state, state.deployment, key not in rendering.targets)
+    # After an interrupted change, ConfigDB may still serve a value that no rule and no file has.
+    for source in filter(rendering.is_changed, data.values) if rule_set.unfinished else ():
+        for key in find_changed_paths(rendering.stored.get(source, {}), rendering.effective.get(source, {})):
+            if not overlaps_any(key, states):
+                yield KeyState(data.node.id, key, [source], State.PENDING, None, is_removed=True)
 
 
 def _find_former_sources(data: NodeData, rule_set: RuleSet, key: KeyPath) -> list[str]:
     """Return the data sources that a removed override applied to.
 
-    If no rule is found for the key, as for a raw override, return every data source that may have contained it.
+    If no rule is found for the key, return every data source that may have contained it.
     """
-    for rule in (*rule_set.rules, *rule_set.former_rules):
+    for rule in (*rule_set.leaves, *rule_set.former_rules):
         if rule.key == key and rule.scope.matches(data.node):
             return find_target_sources(data, rule)
     return list(get_blocks(data.values, key[0])) or [NEW_KEY_SOURCE]

@@ -18,7 +18,6 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.overrides.model.ledger import KeyDigest
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.options.service_options import ServiceOption, is_known_option
-from configdb_sync.core.overrides.render.node_data import RawAddress
 
 NO_OVERRIDE = ""
 """The placeholder digest for a key that has no override in the node's files."""
@@ -191,7 +190,7 @@ class NodeState:
 
     Attributes:
         cause: A noun phrase that describes what shadows or blocks the override.
-        winner: The more specific rule or raw override that shadows this override, if any.
+        winner: The more specific rule that shadows this override, if any.
         deployment: For a synced override, the reason why it is not considered deployed.
         may_be_shadowed: The override appears to take effect, but an unread part of the hierarchy may hide it.
         equals_fuel: The override changes nothing, because the value from Fuel is the same.
@@ -202,7 +201,7 @@ class NodeState:
 
     state: State
     cause: str | None = None
-    winner: Rule | RawAddress | None = None
+    winner: Rule | None = None
     deployment: DeploymentState | None = None
     may_be_shadowed: bool = False
     equals_fuel: bool = False

@@ -13,6 +13,7 @@ A key leaves the deployed state only through ``reset_key``. This module performs
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import product
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -84,6 +85,7 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         # A reinstalled node has no earlier values to keep or to revert.
         current_keys = tuple(observed for observed in observation.keys if observed.digest != NO_OVERRIDE)
         keys, observation = (), observation._replace(keys=current_keys)
+    keys, observation = _follow_split_keys(keys, observation)
     old_keys = {entry.key: entry for entry in keys}
     # This sync stands in for the `main` stage if a deployment has ended without it.
     restoring_stage = Stage.MAIN if observation.awaits_main_stage else stage
@@ -100,7 +102,7 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
             old = replace(old, data_sources=old.data_sources | observed.changed_sources)
         is_lost = _was_lost(observed, None if observation.was_wiped else restoring_stage)
         if not observation.was_wiped and any(is_prefix(observed.key, key) for key in changed_keys):
-            is_lost = False  # A rule inside a raw override changes the file, but not the raw override's digest.
+            is_lost = False  # The file has changed because of a rule inside the mapping.
         if old is None or old.digest != observed.digest or is_lost:
             entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
             new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
@@ -111,6 +113,18 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
             new_keys.append(old)
     new_keys = _follow_fuel_values(keys, new_keys, observation, stage)
     return tuple(map(_mark_as_read, new_keys) if stage is Stage.MAIN else new_keys)
+
+
+def _follow_split_keys(keys: NodeKeys, observation: NodeObservation) -> tuple[NodeKeys, NodeObservation]:
+    """Replace each deployed mapping that has been split with its leaves, which therefore need no deployment."""
+    split_keys = {new.key for new in observation.keys if new.is_split}
+    mappings = {old.key: old for old in keys if old.key in split_keys and not old.state.is_outstanding}
+    entries = {old.key: old for old in keys if old.key not in mappings}
+    leaves = tuple(new for new in observation.keys if new.key not in mappings)
+    for old, new in product(mappings.values(), leaves):
+        if is_prefix(old.key, new.key):
+            entries.setdefault(new.key, replace(old, key=new.key, digest=new.digest, options=new.options))
+    return tuple(entries.values()), observation._replace(keys=leaves)
 
 
 def mark_found_keys_as_read(old_keys: NodeKeys, new_keys: NodeKeys, observation: NodeObservation) -> NodeKeys:

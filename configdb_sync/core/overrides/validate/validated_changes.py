@@ -15,7 +15,7 @@ from configdb_sync.core.overrides.report.results import ChangeResult, OverrideSt
 from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.overrides.validate import option_validation
 from configdb_sync.core.overrides.validate.option_warning_cache import read_name_problems, update_name_problems
-from configdb_sync.core.overrides.validate.validation import InvalidRuleError
+from configdb_sync.core.overrides.validate.values import InvalidRuleError
 from configdb_sync.fuel.nodes.option_definitions import OptionQuery
 from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionQueries
 
@@ -85,9 +85,9 @@ def _iter_queries(statuses: Sequence[OverrideStatus]) -> Iterator[tuple[Override
 
 def _has_new_value(rule: Rule, change: Change | None) -> bool:
     """Return whether a change sets a new value for a rule, rather than only changing metadata such as its manager."""
-    if change is None or rule not in change.added:
+    if change is None or rule not in change.shown.added:
         return False
-    return not any(old.id == rule.id and is_json_equal(old.target, rule.target) for old in change.removed)
+    return not any(old.id == rule.id and is_json_equal(old.target, rule.target) for old in change.shown.removed)
 
 
 def _check_values(result: ChangeResult, inspection: OptionInspection) -> dict[OverrideWarning, list[str]]:

@@ -17,13 +17,14 @@ from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.document_cache import DocumentCache
-from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, OverrideSummary
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Node, get_innermost_name, get_innermost_value
 from configdb_sync.core.inventory.storage import remove_from_index
-from configdb_sync.core.overrides.editor import ChangeRequest, OverrideEditor
+from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.ledger import Ledger
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, Scope
-from configdb_sync.core.overrides.store.conversion import parse_ledger
+from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nodes.node_files import NAILGUN_LOCATION
 from configdb_sync.infrastructure.store.database import Database
@@ -62,8 +63,6 @@ class StaleDocument:
 
     Attributes:
         value_count: The number of top-level keys to remove from the values.
-        raw_keys: The keys that have raw overrides.
-        last_change: The last change to the raw overrides, if the server keeps a history.
         retained_keys: The keys that may be overridden in the node's file. Their values and the sync record are kept.
         has_record: Whether there is a sync record to delete.
         digests: The digests of the documents to clear, indexed by kind (``values`` or ``overrides``).
@@ -71,8 +70,6 @@ class StaleDocument:
 
     data_source: str
     value_count: int
-    raw_keys: tuple[str, ...]
-    last_change: OverrideSummary | None
     retained_keys: tuple[str, ...]
     has_record: bool
     digests: Mapping[str, str] = field(repr=False)
@@ -99,7 +96,7 @@ class RemovedNode:
     @property
     def has_overrides(self) -> bool:
         """Whether any rules or raw overrides target this node specifically. Role and environment rules are ignored."""
-        return bool(self.rules) or any(document.raw_keys for document in self.documents)
+        return bool(self.rules)
 
 
 @dataclass(frozen=True)
@@ -141,12 +138,12 @@ class RemovedNodeCleaner:
 
         Raises ``SettingsError`` if one of the given nodes may still exist.
         """
-        rules = self._editor.read_rules().rules
         candidates = self._select_missing_nodes(node_names) if node_names else self._list_missing_nodes()
+        rule_set = self._editor.adopt(self._editor.read_rules(), [node.levels for node in candidates]).rule_set
         indexed_ids = {node.id for node in self._inventory.nodes}
         nodes, unconfirmed_ids = [], []
         for candidate in candidates:
-            removed_node = self._collect_node_data(candidate, rules)
+            removed_node = self._collect_node_data(candidate, rule_set)
             if not self._has_data_to_forget(removed_node) and candidate.id not in indexed_ids:
                 continue
             if self._may_exist_elsewhere(removed_node):
@@ -194,7 +191,7 @@ class RemovedNodeCleaner:
         # Removing the rules has changed the documents of the affected nodes, so read them again.
         for index, removed in enumerate(nodes):
             if removed.rules:
-                nodes[index] = self._collect_node_data(removed.node, ())
+                nodes[index] = self._collect_node_data(removed.node, NO_RULES)
 
         errors = [error for removed in nodes for error in self._remove_node(removed)]
         failed_ids = {error.node for error in errors}
@@ -215,7 +212,7 @@ class RemovedNodeCleaner:
             forgotten_ids |= {
                 node_id
                 for node_id in self._records.keys() - known_ids
-                if not self._may_exist_elsewhere(self._collect_node_data(Node(node_id), ()))
+                if not self._may_exist_elsewhere(self._collect_node_data(Node(node_id), NO_RULES))
             }
         # An orphaned level may have the same name as an existing node.
         return forgotten_ids - {node.id for node in self._existing.nodes}
@@ -299,27 +296,15 @@ class RemovedNodeCleaner:
             occupied_values |= values
         return occupied_values
 
-    @cached_property
-    def _last_override_changes(self) -> dict[tuple[str, str], OverrideSummary]:
-        """The last change to each override document, by data source and level path.
-
-        This is empty if the server does not keep a history.
-        """
-        if not self._client.get_capabilities().supports_history:
-            return {}
-        return {
-            (summary.data_source, summary.level_path): summary
-            for summary in self._client.list_overrides(self._environment_id)
-        }
-
-    def _collect_node_data(self, node: Node, rules: Collection[Rule]) -> RemovedNode:
+    def _collect_node_data(self, node: Node, rule_set: RuleSet) -> RemovedNode:
         """Collect the documents, rules and records that are stored for a removed node."""
         all_sources = sorted(self._records.get(node.id, ()))
         sources = tuple(source for source in all_sources if self._existing.source in {None, source})
+        raw_rules = rule_set.list_raw_rules(node.levels) if node.levels else ()
         return RemovedNode(
             node,
             tuple(self._find_stale_documents(node, sources)),
-            tuple(rule for rule in rules if rule.scope == Scope("node", node.id)),
+            (*(rule for rule in rule_set.rules if rule.scope == Scope("node", node.id)), *raw_rules),
             sources,
             tuple(source for source in all_sources if source not in sources),
         )
@@ -339,7 +324,7 @@ class RemovedNodeCleaner:
         local_records = self._records.get(node.id, {})
         bookkeeping, ledger_document = read_documents(BOOKKEEPING_DATA_SOURCE)
         formats.NODE_BOOKKEEPING.check(bookkeeping)
-        ledger = parse_ledger(ledger_document)
+        formats.LEDGER.check(ledger_document)
         data_sources = set(self._storage.data_sources).union(*local_records.values())
         for data_source in sorted(data_sources):
             values, overrides = read_documents(data_source)
@@ -359,16 +344,9 @@ class RemovedNodeCleaner:
             if not digests and not is_recorded:
                 continue
 
-            # A rendered block can be recreated from its rule. A raw override cannot, so report its author.
-            raw_keys = tuple(key for key, block in overrides.items() if not ledger.is_rendered(data_source, key, block))
-            last_change = None
-            if raw_keys:
-                last_change = self._last_override_changes.get((data_source, format_level_path(node.levels[-1:])))
             yield StaleDocument(
                 data_source=data_source,
                 value_count=len(removable_keys),
-                raw_keys=raw_keys,
-                last_change=last_change,
                 retained_keys=tuple(sorted(retained_keys)),
                 has_record=is_recorded and not retained_keys,
                 digests=digests,
@@ -405,8 +383,8 @@ class RemovedNodeCleaner:
     def _remove_records(self, removed_node: RemovedNode) -> None:
         """Remove a node's ledger, hierarchy, index entry and sync records, in that order.
 
-        Clear the overrides first: the ledger lists the blocks rendered from rules, which would otherwise look like raw
-        overrides. The index entry and the sync records are removed last, so that a retry can still find the node.
+        Clear the overrides first: the ledger lists the blocks rendered from rules, which would otherwise be adopted as
+        raw overrides. The index entry and the sync records are removed last, so that a retry can still find the node.
         """
         node = removed_node.node
         if BOOKKEEPING_DATA_SOURCE in self._storage.definitions:

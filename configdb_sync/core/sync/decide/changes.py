@@ -9,14 +9,16 @@ from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import is_plugin_file
+from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.render.rendering import Rendering
-from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.overridden_leaves import replace_leaves
 from configdb_sync.core.sync.decide.decision import Decision, decide_document
 from configdb_sync.core.sync.decide.unsafe_changes import check_safety
 from configdb_sync.core.sync.diff import DiffMemo, LeafChange, add_provenance, diff_documents, diff_new_document
 from configdb_sync.core.sync.plan import Digests, DocumentChange, FileAction
+from configdb_sync.core.sync.read.configdb_environment import LevelDocuments
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.fuel.nailgun.node_list import DEPLOYING, READY
@@ -32,7 +34,18 @@ def decide_with_overrides(node: OpenNode, node_values: NodeValues, rendering: Re
     overrides = predict_overrides(remote, rendering, source.data_source)
     outer_levels = remote.get_outer_levels(source.data_source)
     active_override_keys = _list_active_override_keys(node_values, rendering)
-    decision = decide_document(node_values, outer_levels, overrides, active_override_keys=active_override_keys)
+    if rendering is None:
+        decision = decide_document(node_values, outer_levels, overrides)
+    else:
+        outer_values: list[LevelDocuments] = [(values, {}) for values, _ in outer_levels]
+        blocks = rendering.overrides.get(source.data_source, {})
+        decision = decide_document(node_values, outer_values, blocks, active_override_keys=active_override_keys)
+        if rendering.data.foreign.get(source.data_source) or any(blocks for _, blocks in outer_levels):
+            # ConfigDB also serves the blocks that must not reach the file: invalid ones, and new keys that are held.
+            served = merge_levels([*outer_levels, (node_values.values, overrides)])
+            decision = replace(
+                decision, effective=served, effective_digest=compute_values_digest(served, source.document)
+            )
     if not node.supports_writes:
         # This source has no writable files, so upload the values without applying any overrides.
         return replace(decision, file_action=FileAction.NONE, target=source.file_values, overridden={})

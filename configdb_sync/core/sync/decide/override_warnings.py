@@ -2,12 +2,12 @@
 
 from collections.abc import Collection, Iterator, Mapping
 
-from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.basics.common.wording import format_names
-from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value
+from configdb_sync.core.overrides.adoption import plan_adoption
 from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import iter_rule_leaves
 from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.report.warnings import (
@@ -19,7 +19,6 @@ from configdb_sync.core.overrides.report.warnings import (
     find_globals_input_warnings,
     find_hold_warnings,
     find_interpolation_warnings,
-    find_literal_key_warnings,
     find_other_name_warnings,
     find_stale_value_warnings,
     find_state_warnings,
@@ -42,12 +41,13 @@ def find_override_warnings(
     yield from find_expiry_warnings(rendering, rule_set.rules, changing_files, node.context.rules.now)
     yield from find_state_warnings(rendering)
     yield from find_hold_warnings(rendering)
-    yield from dict.fromkeys(find_gap_warnings(rendering, [*rendering.rules, *rendering.data.raw]))
+    yield from dict.fromkeys(find_gap_warnings(rendering, rendering.rules))
     yield from find_stale_value_warnings(rendering)
     # configdb-sync shows these warnings when it sets an override. Overrides from other tools are first checked here.
-    pending_raw = [override for override in rendering.data.raw if find_pending_sources(rendering, override.key)]
+    pending_raw = [
+        rule for rule in rendering.rules if rule.scope.is_level and find_pending_sources(rendering, rule.key)
+    ]
     yield from find_interpolation_warnings(pending_raw)
-    yield from find_literal_key_warnings(pending_raw)
     yield from find_other_name_warnings(rendering.data, pending_raw, rendering.rules)
     # In the pre stage, Fuel's globals task has not run yet.
     if GLOBALS in file_values and node.options.stage is not Stage.PRE:
@@ -73,17 +73,19 @@ def find_orphan_warnings(
         alternative = advise_forgetting(node_name) if can_forget else "check that the node is running"
         return f"if the node was replaced, use `configdb-sync node replace OLD NEW`; otherwise, {alternative}"
 
-    for rule in rules.rule_set.rules:
-        if rule.scope.kind == "node" and rule.scope.name not in node_ids and not rule.is_expired(rules.now):
-            message = f"{rule} reaches no node; {build_hint(rule.scope.name)}"
+    rule_set, levels = rules.rule_set, list(_list_abandoned_levels(inventory, examined_nodes, node_ids))
+    if levels:
+        rule_set = plan_adoption(storage, inventory, rule_set, rules.now, levels).rule_set
+    orphans = {
+        rule: rule.scope.name
+        for rule in rule_set.rules
+        if rule.scope.kind == "node" and rule.scope.name not in node_ids
+    }
+    orphans |= {leaf: path[-1][1] for path in levels for leaf in iter_rule_leaves(rule_set.list_raw_rules(path))}
+    for rule, node_name in orphans.items():
+        if not rule.is_expired(rules.now):
+            message = f"{rule} reaches no node; {build_hint(node_name)}"
             yield OverrideWarning(WarningKind.ORPHANED, rule.key, message, rule.scope, rule.data_source)
-    for levels in _list_abandoned_levels(inventory, examined_nodes, node_ids):
-        key_paths = sorted({override.key for override in storage.read_raw_overrides(levels)})
-        if key_paths:
-            subject = f"the raw overrides of {format_names(map(format_key, key_paths))} at {format_level_path(levels)}"
-            _, node_name = levels[-1]
-            message = f"{subject} reach no node; {build_hint(node_name)}"
-            yield OverrideWarning(WarningKind.ORPHANED, key_paths[0], message, levels)
 
 
 def _list_abandoned_levels(

@@ -11,7 +11,7 @@ from configdb_sync.basics.hiera.data_sources import SUFFIX
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.model.ledger import CopiedValue, HeldBackValue, Ledger
+from configdb_sync.core.overrides.model.ledger import CopiedValue, Ledger
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.options.node_services import find_missing_types
@@ -22,7 +22,7 @@ from configdb_sync.core.overrides.render.derived_values import (
 )
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render
-from configdb_sync.core.overrides.report.warnings import find_changed_lists, find_held_back_values
+from configdb_sync.core.overrides.report.warnings import find_changed_lists
 from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_changes
@@ -43,11 +43,12 @@ def render_rules(
     Fuel later changed the host, this block would hide the change. To prevent that, every sync renders the rules again
     from the values it is about to upload.
 
-    The node's *ledger* lists the rendered blocks, to distinguish them from raw overrides.
+    The node's *ledger* lists the rendered blocks, to distinguish them from those that other tools have stored. Such
+    blocks are first adopted as rules.
 
     Returns:
         The rule set that was used, and the rendering. The rendering is None if the node has no current or past
-            overrides.
+            overrides, or if the environment cannot store rules.
     """
     rules, remote = node.context.rules, node.remote
     records = {name: node_values.source.record for name, node_values in documents.items() if node_values.source.record}
@@ -60,10 +61,14 @@ def render_rules(
         ledger = remote.ledger
     rule_set = rules.get_current_rules(ledger)
     active_rules = rule_set.list_possible_rules(rules.now, inventory_node)
-    if not (has_overrides or active_rules or rule_set.holds or _may_have_had_overrides(node, ledger)):
+    is_needed = has_overrides or active_rules or rule_set.holds or _may_have_had_overrides(node, ledger)
+    if not (is_needed and node.context.remote.overrides.can_render):
         return rule_set, None
 
     data = _collect_rendering_inputs(node, inventory_node, data_sources, documents, ledger)
+    rule_set, warnings = rules.adopt_outside_edits(data)
+    node.plan.warnings += tuple(warnings)
+    active_rules = rule_set.list_possible_rules(rules.now, inventory_node)
     # Stale values must be recorded now, because only this sync sees both the old and the new values.
     replaced_values = {
         name: remote.get_values(name)
@@ -71,7 +76,8 @@ def render_rules(
         if node_values.digest != remote.get_values_digest(name)
     }
     with node.optional_steps.guard(Step.WARNINGS):
-        data = replace(data, ledger=_add_hidden_values_to_ledger(data, replaced_values, active_rules))
+        lists = frozenset(entry for rule in active_rules for entry in find_changed_lists(data, rule, replaced_values))
+        data = replace(data, ledger=replace(data.ledger, changed_lists=lists))
     ledger = add_copies_to_ledger(data, replaced_values, records, active_rules)
     return rule_set, render(replace(data, ledger=ledger), rule_set, rules.now)
 
@@ -111,7 +117,6 @@ def _collect_rendering_inputs(
         ledger,
         gaps=order.gaps,
         missing_types=find_missing_types(inventory_node, order.facts.scope, node_hierarchy.option_types),
-        can_render=node.context.remote.overrides.can_render,
     )
 
 
@@ -134,19 +139,6 @@ def follow_plugin_copies(
     values = {**data.values, **{name: node_values.values for name, node_values in corrected.items()}}
     data = replace(data, values=values, ledger=replace(data.ledger, plugin_copies=copies))
     return render(data, rule_set, node.context.rules.now), corrected
-
-
-def _add_hidden_values_to_ledger(data: NodeData, stored_values: Documents, rules: Collection[Rule]) -> Ledger:
-    """Return the node's ledger with the newer values from Fuel that a raw override, or a rule for a list, hides."""
-    held_back: set[HeldBackValue] = set()
-    for override in data.raw:
-        data_source = override.address.data_source
-        if override.hidden_by is None:
-            held_back.update(
-                find_held_back_values(data, override, stored_values.get(data_source, data.values[data_source]))
-            )
-    lists = frozenset(entry for rule in rules for entry in find_changed_lists(data, rule, stored_values))
-    return replace(data.ledger, held_back=frozenset(held_back), changed_lists=lists)
 
 
 def add_copies_to_ledger(

@@ -32,7 +32,6 @@ _CHANGE_WARNINGS = frozenset(
         WarningKind.EXPIRED,
         WarningKind.GLOBALS_INPUT,
         WarningKind.INTERPOLATED,
-        WarningKind.LITERAL_KEY,
         WarningKind.OTHER_NAME,
     }
 )

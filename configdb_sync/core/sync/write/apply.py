@@ -191,7 +191,6 @@ class NodeApplier:
         failed_sources, records = self.work.unread_sources, self.node.records.local
         unknown_keys = {key for source in failed_sources & records.keys() for key in records[source].overridden}
         unknown_keys.update(key for source in failed_sources for key in rendering.overrides.get(source, ()))
-        unknown_keys.update(raw.address.key for raw in rendering.data.raw if raw.address.data_source in failed_sources)
         # Also track overrides whose sync record is lost. They may not be tracked yet, but a deployment can revert them.
         lost_keys = [key for decision in self.work.decisions.values() for key in decision.source.ambiguous_leaves]
         tracked_digests = self.context.get_tracked_keys(self.node.id)
@@ -216,7 +215,6 @@ class NodeApplier:
             self._update_ledger(
                 partial(
                     replace,
-                    held_back=ledger.held_back,
                     copied=ledger.copied,
                     changed_lists=ledger.changed_lists,
                     plugin_copies=ledger.plugin_copies,

@@ -11,12 +11,11 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.configdb.client.changes import list_versions
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.configdb.client.model import VALUES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
-from configdb_sync.core.overrides.store.storage import RENDER_COMMENT
 from configdb_sync.errors import NotFoundError
 from configdb_sync.operations.status.queries import list_version_changes
 from configdb_sync.operations.status.views.documents import KeyChangeItem, build_version_item
@@ -60,7 +59,8 @@ def iter_rule_changes(rule_set: RuleSet, node: Node, masker: Masker) -> Iterator
 
     for change in reversed(rule_set.history):
         old_rules, new_rules = (
-            {rule.id: rule for rule in rules if rule.scope.matches(node)} for rules in (change.removed, change.added)
+            {rule.id: rule for rule in rules if rule.scope.matches(node)}
+            for rules in (change.shown.removed, change.shown.added)
         )
         rules = {
             rule_id: rule
@@ -97,28 +97,23 @@ def _has_same_effect(old: Rule | None, new: Rule | None) -> bool:
 def iter_document_changes(
     client: ConfigDBClient, addresses: Iterable[DocumentAddress], masker: Masker
 ) -> Iterator[NodeChangeItem]:
-    """Yield the latest changes to the values and raw overrides at ``addresses``. Raises ``ConfigDBError``."""
+    """Yield the latest changes to the values at ``addresses``. Raises ``ConfigDBError``."""
     if not client.keeps_versions:
         return
     versions = []
     for address in addresses:
-        for kind in (VALUES, OVERRIDES):
-            with contextlib.suppress(NotFoundError):
-                versions += [
-                    (version, address, kind)
-                    for version in list_versions(client, address, kind)
-                    if version.comment != RENDER_COMMENT  # Rule changes are listed separately.
-                ]
+        with contextlib.suppress(NotFoundError):
+            versions += [(version, address) for version in list_versions(client, address, VALUES)]
     versions.sort(key=lambda entry: (datetime.fromisoformat(entry[0].time), entry[0].number), reverse=True)
-    for version, address, kind in versions[:MAX_CHANGES]:
-        page = list_version_changes(client, address, kind, masker=masker, before_version=version.number + 1, limit=1)
+    for version, address in versions[:MAX_CHANGES]:
+        page = list_version_changes(client, address, VALUES, masker=masker, before_version=version.number + 1, limit=1)
         for item in map(build_version_item, page.items):
             changes = item.changes or []
-            is_first_upload = kind == VALUES and item.version == 1
+            is_first_upload = item.version == 1
             listed_changes = [] if is_first_upload else changes[:_MAX_KEYS_PER_CHANGE]
             yield NodeChangeItem(
                 time=item.time,
-                kind="values" if kind == VALUES else "overrides",
+                kind="values",
                 data_source=address.data_source,
                 author=item.author,
                 comment=item.comment,

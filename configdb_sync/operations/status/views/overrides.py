@@ -26,14 +26,9 @@ from configdb_sync.tenants.representations import Body, Count
 
 
 class OverrideItem(OverrideOutput, frozen=True):
-    """A rule or raw override, including its value (with secrets masked) and the tenant that owns the data source.
-
-    For a raw override, ``document_author`` is the last user who wrote to the overrides document. That user may have
-    changed a different key.
-    """
+    """A rule or raw override, including its value (with secrets masked) and the tenant that owns the data source."""
 
     tenant: str | None = None
-    document_author: str | None = None
 
 
 class RemovedOverrideItem(Body, kw_only=True):
@@ -113,7 +108,6 @@ def build_override_item(status: OverrideStatus, owners: Mapping[str, SourceOwner
     return OverrideItem(
         **msgspec.structs.asdict(output),
         tenant=owner.tenant if owner else None,
-        document_author=status.last_write.author if status.last_write else None,
     )
 
 
@@ -169,7 +163,7 @@ def _build_change_items(history: Sequence[Change], masker: Masker) -> list[Overr
     """Return the change history of the rules and raw overrides, newest first. Values are omitted."""
     items = []
     for entry in reversed(history):
-        change = entry.without_takeovers()
+        change = entry.shown
         old_rules, new_rules = ({rule.id: rule for rule in rules} for rules in (change.removed, change.added))
         descriptions = []
         for rule in (old_rules | new_rules).values():

@@ -1,19 +1,22 @@
-"""Compute the new list of rules for the set, move and unset operations. This module performs no I/O."""
+"""The commands that set, unset, move and clear rules."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
-from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.common.suggestions import suggest_names
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Names, parse_names
+from configdb_sync.core.overrides.editor import OverrideEditor
+from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope
-from configdb_sync.core.overrides.validate.validation import Proposal, RuleConflictError
-from configdb_sync.errors import SettingsError
+from configdb_sync.core.overrides.plan.request import ChangeRequest
+from configdb_sync.core.overrides.report.results import ChangeResult, RawResult
+from configdb_sync.core.overrides.validate.rules import Proposal, RuleConflictError
+from configdb_sync.errors import PlanChangedError, SettingsError
 
 
 class NoSuchRuleError(SettingsError):
@@ -28,29 +31,41 @@ def set_rules(current: RuleSet, proposals: Sequence[Proposal]) -> list[Rule | Pr
     return [*remaining_rules, *proposals]
 
 
-def move_rules(current: RuleSet, old_scope: Scope, new_scope: Scope) -> list[Rule]:
-    """Move the rules from one scope to another, keeping their metadata.
+def move_rules(current: RuleSet, scopes: Mapping[Scope, Scope]) -> list[Rule]:
+    """Move the rules from each old scope to its new scope, keeping their metadata.
 
     Raises:
-        NoSuchRuleError: ``old_scope`` has no rules.
-        RuleConflictError: A moved rule would replace a different rule in ``new_scope``.
+        NoSuchRuleError: The old scopes have no rules.
+        RuleConflictError: A moved rule would replace a different rule.
     """
-    moved_rules = [replace(rule, scope=new_scope) for rule in current.rules if rule.scope == old_scope]
+    moved_rules = [replace(rule, scope=scopes[rule.scope]) for rule in current.rules if rule.scope in scopes]
+    old_scope = next(iter(scopes))
     if not moved_rules:
         raise NoSuchRuleError(f"{old_scope} has no rules to move", hint="see `configdb-sync override list`")
-    rules_by_id = {rule.id: rule for rule in current.rules if rule.scope != old_scope}
+    rules_by_id = {rule.id: rule for rule in current.rules if rule.scope not in scopes}
     for rule in moved_rules:
         existing_rule = rules_by_id.setdefault(rule.id, rule)
-        has_same_source_and_expiry = (existing_rule.data_source, existing_rule.expires_at) == (
-            rule.data_source,
-            rule.expires_at,
-        )
-        if not has_same_source_and_expiry or not is_json_equal(existing_rule.target, rule.target):
+        if not existing_rule.has_same_effect(rule):
             raise RuleConflictError(
                 f"cannot move the rules, because {existing_rule} differs from the rule for {old_scope}",
                 hint="remove one of the two rules, for example with `configdb-sync override unset KEY --node NODE`",
             )
     return list(rules_by_id.values())
+
+
+def clear_overrides(editor: OverrideEditor, *, reason: str | None, confirmed: ChangeResult | None) -> RawResult:
+    """Remove every rule and raw override. See ``Overrides.clear``."""
+
+    def check_confirmed(change: Change) -> None:
+        if confirmed is not None and {*change.removed} != {*(confirmed.change.removed if confirmed.change else ())}:
+            raise PlanChangedError(
+                "the overrides have changed since they were shown; nothing was removed",
+                hint="run the command again",
+            )
+
+    invalid_blocks = editor.adopt(editor.read_rules()).rejections
+    request = ChangeRequest("clear", lambda _: (), reason, check_confirmed, discarded=invalid_blocks, adopts_all=True)
+    return RawResult(**vars(editor.change(request)))
 
 
 def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[KeyPath]) -> list[Rule]:

@@ -1,4 +1,4 @@
-"""Check new rules for likely mistakes, and convert their values to the expected type.
+"""Check new rules against the nodes for likely mistakes.
 
 This module performs no I/O.
 """
@@ -10,20 +10,16 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from itertools import chain
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps
-from configdb_sync.basics.common.masking import contains_mask, is_secret_path
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
-from configdb_sync.basics.common.secret_patterns import may_be_secret
 from configdb_sync.basics.common.suggestions import find_similar_names, suggest_names
 from configdb_sync.basics.common.wording import format_node_ids
-from configdb_sync.basics.common.yaml_input import load_yaml, load_yaml_as_strings
 from configdb_sync.basics.hiera import path_template
 from configdb_sync.basics.hiera.data_source_config import PLUGIN_ENTRIES_KEY
 from configdb_sync.basics.hiera.keys import KNOWN_FILES_HINT, KeyPath, format_key, get_option_title
-from configdb_sync.configdb.client import typed
-from configdb_sync.core.inventory.keys import get_value, guess_option_key, is_overlapping, is_prefix, suggest_keys
+from configdb_sync.core.inventory.keys import guess_option_key, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
-from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
+from configdb_sync.core.overrides.model.rules import Rule, iter_rule_leaves, select_active_rules
 from configdb_sync.core.overrides.options import service_options
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import (
@@ -35,95 +31,28 @@ from configdb_sync.core.overrides.render.rendering import (
     is_for_missing_service,
 )
 from configdb_sync.core.overrides.report.rule_readers import describe_fragment, find_fragment_readers
+from configdb_sync.core.overrides.validate.values import (
+    TYPE_NAMES,
+    InvalidRuleError,
+    TypeMismatchError,
+    check_target,
+    convert_value,
+    explain_type,
+)
 from configdb_sync.core.readers.model import LookupType, ReaderMap
-from configdb_sync.errors import SettingsError
 
 _IDENTITY_FACTS = ("uid", "deployment_id", "fqdn", "hostname")
-_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?P<fraction>\.[0-9]+)?")
-_PLAIN_ITEMS = re.compile(r"[\w./][\w.:/-]*(, *[\w./][\w.:/-]*)*")
 _OPTION_OF_OTHER_FILE = re.compile(r"(?P<file>[\w/-]+\.(cnf|cfg|config|json|py)):")
-_BOOLEANS = {"true": True, "false": False}
-_YAML_STARTS = ("[", "{", '"', "'")
-_TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
 _MERGEABLE_TYPES = {LookupType.HASH: ("mapping",), LookupType.ARRAY: ("list", "string")}
-_MAX_REASON_LENGTH = 1000
 _OPTION_ADVICE = "for a service option, write FILE:SECTION/OPTION, like nova.conf:DEFAULT/debug; otherwise"
-_MAX_DEPTH = 100
-
-
-class InvalidRuleError(SettingsError):
-    """A rule is malformed, or cannot be applied to any node."""
 
 
 class UnknownKeyError(InvalidRuleError):
     """The rule's key does not exist on any node in its scope, and no task on those nodes is known to read it."""
 
 
-class TypeMismatchError(InvalidRuleError):
-    """The value has a different type from the one it replaces, and cannot be converted."""
-
-
 class RuleConflictError(InvalidRuleError):
     """Two role rules disagree on a node that has both roles."""
-
-
-@dataclass(frozen=True)
-class Untyped:
-    """A value from the command line whose type has not been determined yet.
-
-    For example, ``1.10`` becomes a string if the key's current value is a string, and a number otherwise.
-    """
-
-    text: str = field(repr=False)
-
-    def parse(self) -> Json:
-        """Convert the text to a value. Raises ``SettingsError`` if the text is empty or invalid.
-
-        Text that starts like a list, a mapping or a quoted string, such as ``[a, b]``, is parsed as YAML. Numbers,
-        ``true``, ``false`` and ``null`` become the corresponding Python values. Any other text remains a string.
-        """
-        if not self.text:
-            raise InvalidRuleError("the value is empty", hint="write KEY='\"\"' for an empty string")
-        if self.text.startswith(_YAML_STARTS):
-            try:
-                return load_yaml(self.text)
-            except ValueError as error:
-                hint = "quote the value if it is a string"
-                if self.text.startswith(("[", "{")) and not self.text.endswith(("]", "}")):
-                    hint = f"a shell splits at spaces, so write KEY='[a, b]'; {hint}"
-                raise InvalidRuleError(f"the value is invalid: {error}", hint=hint) from None
-        return None if self.text == "null" else _parse_scalar(self.text)
-
-    @property
-    def spelling(self) -> Json:
-        """The same structure as ``parse`` returns, but with each scalar as the exact string that the user entered."""
-        return load_yaml_as_strings(self.text) if self.text.startswith(_YAML_STARTS) else self.text
-
-
-@dataclass(frozen=True)
-class Secret:
-    """A value that is always masked in output, regardless of its key."""
-
-    value: Json = field(repr=False)
-
-
-def unwrap_value(key: KeyPath, wrapped_value: Secret | Untyped | JsonOrAbsent) -> tuple[JsonOrAbsent, Json]:
-    """Unwrap and validate a ``Secret``, ``Untyped`` or plain value. Raises ``SettingsError``.
-
-    Returns:
-        The parsed value, and the value as the user typed it. The second item is None unless the value was ``Untyped``.
-    """
-    value = wrapped_value.value if isinstance(wrapped_value, Secret) else wrapped_value
-    spelling = None
-    if isinstance(value, Untyped):
-        try:
-            value, spelling = value.parse(), value.spelling
-        except InvalidRuleError as error:
-            raise replace(error, message=f"{format_key(key)}: {error.message}") from None
-        value = service_options.restore_spelling(key, value, spelling)
-    if value is not ABSENT:
-        check_value(key, value, sensitive=isinstance(wrapped_value, Secret))
-    return value, spelling
 
 
 @dataclass(frozen=True)
@@ -136,6 +65,7 @@ class Proposal:
         new_node: Accept the rule even if its node or role has not been synced yet, or does not have the service that
             the rule configures.
         change_type: Keep the value's type even if it replaces a value of another type.
+        named: The keys that the write of a raw override names. They are pinned even if they equal the current value.
     """
 
     rule: Rule
@@ -143,87 +73,25 @@ class Proposal:
     new_key: bool = False
     new_node: bool = False
     change_type: bool = False
-
-
-def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
-    """Raise ``SettingsError`` for a value that is not JSON, contains a masked placeholder, or is an empty secret."""
-    key_text = format_key(key)
-    try:
-        typed.check_json(value)
-    except ValueError as error:
-        raise InvalidRuleError(f"the value of {key_text} is invalid: {error}", hint="use JSON types only") from None
-    typed.check_storable_strings(value)
-    # The rules document adds more levels of nesting around the value, and must remain parsable.
-    if _measure_depth(value) > _MAX_DEPTH:
-        raise InvalidRuleError(f"the value of {key_text} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
-    if contains_mask([key, value]):
-        raise InvalidRuleError(
-            f"the value of {key_text} contains a masked placeholder copied from output",
-            hint="replace it with the real secret, which `configdb-sync lookup KEY --node NODE --show-secrets` prints",
-        )
-    if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
-        raise InvalidRuleError(
-            f"the secret value of {key_text} is empty", hint="check the file or variable that provides it"
-        )
-
-
-def _measure_depth(value: Json) -> int:
-    if not isinstance(value, (dict, list)):
-        return 0
-    return 1 + max(map(_measure_depth, value.values() if isinstance(value, dict) else value), default=0)
-
-
-def check_reason(reason: object) -> None:
-    """Raise ``SettingsError`` for a reason that cannot be stored."""
-    if reason is not None and not isinstance(reason, str):
-        raise InvalidRuleError(f"the reason must be a string, not {type(reason).__name__}", hint="pass a string")
-    typed.check_storable_strings(reason)
-    if len(reason or "") > _MAX_REASON_LENGTH:
-        raise InvalidRuleError("the reason is too long", hint=f"use at most {_MAX_REASON_LENGTH} characters")
-
-
-def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
-    """Raise ``InvalidRuleError`` if ``target`` can never be a valid value for ``key``.
-
-    A ``target`` of ``ABSENT`` stands for the removal of the key.
-    """
-    if target is ABSENT and len(key) == 1:
-        raise InvalidRuleError(
-            f"ConfigDB cannot remove the top-level key {format_key(key)}", hint="set the key to null instead"
-        )
-    if get_option_title(key) and (target is ABSENT or target is None):
-        raise InvalidRuleError(
-            f"{format_key(key)} would be left without a value",
-            hint=f"to keep the option out of its file, set {format_key((*key[:-1], 'ensure'))}=absent",
-        )
-    items = target if isinstance(target, list) else [target]
-    if get_option_title(key) and any(isinstance(item, dict) for item in items):
-        raise InvalidRuleError(
-            f"the value of {format_key(key)} contains a mapping, but an option is text",
-            hint="""to write JSON to the file, put it in single quotes, as in "KEY='{\\"a\\": 1}'\"""",
-        )
-    if path := service_options.find_missing_mapping(key, target):
-        raise InvalidRuleError(
-            f"{format_key(path)} must be a mapping, or Puppet's tasks fail", hint=service_options.SYNTAX_HINT
-        )
+    named: Collection[KeyPath] = ()
 
 
 def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Collection[str]) -> None:
     """Validate a proposed rule as far as possible without reading the nodes' values. Raises ``SettingsError``."""
     rule = proposal.rule
-    key_text = format_key(rule.key)
-    check_target(rule.key, rule.target)
     level_facts = [fact for _, template in inventory.addresses.levels for fact in path_template.parse(template).facts]
-    if rule.key[0] in {*_IDENTITY_FACTS, *level_facts} or is_overlapping(rule.key, PLUGIN_ENTRIES_KEY):
-        raise InvalidRuleError(
-            f"{key_text} identifies the node and cannot be overridden", hint="change the value in Fuel"
-        )
+    for leaf in rule.leaves:
+        check_target(leaf.key, leaf.target)
+        if leaf.key[0] in {*_IDENTITY_FACTS, *level_facts} or is_overlapping(leaf.key, PLUGIN_ENTRIES_KEY):
+            raise InvalidRuleError(
+                f"{format_key(leaf.key)} identifies the node and cannot be overridden", hint="change the value in Fuel"
+            )
     if rule.data_source is not None and rule.data_source not in data_sources:
         raise InvalidRuleError(
             f"there is no data source {rule.data_source!r}",
             hint=f"{suggest_names(rule.data_source, data_sources)}available: {', '.join(sorted(data_sources))}",
         )
-    if rule.scope.kind != "all" and not proposal.new_node:
+    if rule.scope.kind in {"role", "node"} and not proposal.new_node:
         find_nodes = inventory.find_by_role if rule.scope.kind == "role" else inventory.resolve_existing
         try:
             find_nodes(rule.scope.name)
@@ -321,13 +189,14 @@ def _try_rule_on_nodes(rule: Rule, nodes: Sequence[NodeData], rules: Iterable[Ru
     """
     top_key = rule.key[0]
     related_rules = [other for other in rules if other.key[0] == top_key]
-    replaced_values, failure_reasons = [], []
+    replaced_values = []
+    failure_reasons: list[str | None] = []
     for data in nodes:
         active_rules = select_active_rules(related_rules, data.node, now)
         # An earlier rule may create the mapping that this one needs, or replace it with a scalar.
         earlier_rules = [other for other in active_rules if other.precedence < rule.precedence]
-        _, failures_by_rule = apply_rules(data, top_key, [*earlier_rules, rule])
-        failure_reasons.append(failures_by_rule.get(rule))
+        _, failures_by_rule = apply_rules(data, top_key, [*earlier_rules, *rule.leaves])
+        failure_reasons += map(failures_by_rule.get, rule.leaves)
         replaced_value = next(_iter_replaced_values(data, rule, active_rules), ABSENT)
         if replaced_value is not ABSENT:
             replaced_values.append(replaced_value)
@@ -418,114 +287,24 @@ def _check_mergeable(rule: Rule, roles: Collection[str], reader_map: ReaderMap) 
     """Raise ``TypeMismatchError`` if a task's merging lookup would fail on the value of a top-level key."""
     if len(rule.key) > 1:
         return
-    type_name = "null" if rule.value is None else _TYPE_NAMES[type(rule.value)]
+    type_name = "null" if rule.value is None else TYPE_NAMES[type(rule.value)]
     for reader in reader_map.find_readers(rule.key, roles):
         expected_types = _MERGEABLE_TYPES.get(reader.lookup_type, (type_name,))
         if type_name not in expected_types:
             raise TypeMismatchError(
                 f"{reader.task} reads {format_key(rule.key)} as a {expected_types[0]}, but the value is a {type_name}",
-                hint=_explain_type(rule.key, expected_types[0], rule.value, None),
+                hint=explain_type(rule.key, expected_types[0], rule.value, None),
             )
 
 
 def _iter_replaced_values(data: NodeData, rule: Rule, active_rules: Sequence[Rule]) -> Iterator[Json]:
     """Yield a node's existing values for a rule's key: Fuel's values in lookup order, then overridden values."""
     top_key = rule.key[0]
-    raw_blocks = {raw.address.data_source: raw.value for raw in data.raw if raw.address.key == top_key}
     blocks_with_rules, _ = apply_rules(data, top_key, active_rules)
-    for blocks in (get_blocks(data.values, top_key), blocks_with_rules, raw_blocks):
+    for blocks in (get_blocks(data.values, top_key), blocks_with_rules):
         for source in (rule.data_source, *data.hierarchy, *blocks):
             if source in blocks and (value := get_block_value(blocks[source], rule.key)) is not ABSENT:
                 yield value
-
-
-def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], spelling: Json = None) -> Json:
-    """Convert ``value`` to the type of the values that it replaces. Null is compatible with every type.
-
-    See ``Proposal`` for ``spelling``. Raises ``TypeMismatchError`` if there is no unambiguous conversion.
-    """
-    type_names = {
-        _TYPE_NAMES[type(old_value)]
-        for old_value in replaced_values
-        if old_value is not None and old_value is not ABSENT
-    }
-    # Service options are written as text, so a string such as `0770` or `on` may replace a number or a boolean.
-    is_option_text = isinstance(value, str) and get_option_title(key) and type_names <= {"number", "boolean"}
-    if value is None or not type_names or is_option_text:
-        return value
-    if _TYPE_NAMES[type(value)] in type_names:
-        if isinstance(value, list):
-            return _convert_list_items(value, replaced_values, spelling)
-        if not isinstance(value, dict):
-            return value
-        return {
-            name: convert_value(
-                (*key, name),
-                child,
-                [get_value(old_value, (name,)) for old_value in replaced_values],
-                get_value(spelling, (name,)),
-            )
-            for name, child in value.items()
-        }
-    if type_names == {"string"} and isinstance(value, (bool, int, float)):
-        return _format_scalar(value, spelling)
-    if isinstance(value, str) and type_names == {_TYPE_NAMES[type(scalar := _parse_scalar(value))]}:
-        return scalar
-    expected_type = " or ".join(sorted(type_names))
-    raise TypeMismatchError(
-        f"{format_key(key)} is a {expected_type}, but the new value is a {_TYPE_NAMES[type(value)]}",
-        hint=_explain_type(key, expected_type, value, spelling),
-    )
-
-
-def _explain_type(key: KeyPath, type_name: str, value: Json, spelling: Json) -> str:
-    """Return a hint on how to write a value of the expected type.
-
-    The hint quotes the user's value only if it was typed on a command line.
-    """
-    key_text = format_key(key)
-    if type_name == "list":
-        is_repeatable = isinstance(spelling, str) and _PLAIN_ITEMS.fullmatch(spelling) and not may_be_secret(spelling)
-        items = spelling.replace(",", " ").split() if is_repeatable else ("a", "b")
-        hint = f"write a list in brackets: {key_text}='[{', '.join(items)}]'"
-        # If a string was given, the user almost certainly forgot the brackets. Do not suggest changing the type, which
-        # would break the tasks that read the key.
-        return hint if isinstance(value, str) else f"{hint}, or use `change_type`"
-    if type_name == "string" and isinstance(value, list):
-        # Fuel keeps some lists in one string.
-        return (
-            f"write the items without brackets, as in {key_text}=a,b; to replace the string with a real list, keep the"
-            " brackets and use `change_type`"
-        )
-    if type_name == "mapping":
-        return (
-            f"set a nested key, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"
-            " for another type, use `change_type`"
-        )
-    return f"pass {'true or false' if type_name == 'boolean' else f'a {type_name}'}, or use `change_type`"
-
-
-def _convert_list_items(items: list[Json], replaced_values: Sequence[Json], spelling: Json) -> list[Json]:
-    """Turn numbers and booleans into strings if the replaced lists hold only strings."""
-    if {type(item) for old_value in replaced_values if isinstance(old_value, list) for item in old_value} != {str}:
-        return items
-    spellings = spelling if isinstance(spelling, list) else [None] * len(items)
-    return [
-        _format_scalar(item, text) if isinstance(item, (bool, int, float)) else item
-        for item, text in zip(items, spellings, strict=True)
-    ]
-
-
-def _format_scalar(value: Json, spelling: Json) -> str:
-    """Return a number or boolean as a string, spelled as the user wrote it if that is known."""
-    return spelling if isinstance(spelling, str) else dumps(value)
-
-
-def _parse_scalar(text: str) -> Json:
-    """Return the number or boolean that ``text`` spells, or else ``text`` itself."""
-    if match := _NUMBER.fullmatch(text):
-        return float(text) if match["fraction"] else int(text)
-    return _BOOLEANS.get(text.lower(), text)
 
 
 def check_conflicts(rules: Sequence[Rule], added_rules: Collection[Rule], nodes: Iterable[Node], now: datetime) -> None:
@@ -533,6 +312,7 @@ def check_conflicts(rules: Sequence[Rule], added_rules: Collection[Rule], nodes:
 
     The check is repeated for each future expiry time, because a temporary rule can hide a conflict until it expires.
     """
+    added_rules = set(iter_rule_leaves(added_rules))
     top_keys = {rule.key[0] for rule in added_rules if rule.scope.kind == "role"}
     related_rules = [rule for rule in rules if rule.key[0] in top_keys]
     sample_nodes_by_rules = {tuple(select_active_rules(related_rules, node, now)): node for node in nodes}

@@ -1,0 +1,109 @@
+"""Keep one owner's write from changing another owner's keys.
+
+A rule's owner is its overrides file or rule set, or else the command line. Within a scope, two owners must not set
+the same key, whichever of them came first, and whichever would win. This module performs no I/O.
+"""
+
+from collections import defaultdict
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from datetime import datetime
+from enum import Enum, auto
+from itertools import product
+
+from configdb_sync.basics.common.wording import format_names
+from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.overrides.model.raw_documents import build_mapping
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.errors import SettingsError
+
+
+class TakeoverError(SettingsError):
+    """A change would replace or cover another owner's rule."""
+
+
+class Ownership(Enum):
+    """What a change does about another owner's rule on the same key and scope.
+
+    ``SHARE`` leaves an equal rule with its owner, and refuses any other. ``REFUSE`` refuses an equal rule too, because
+    a tool would not notice that it depends on that owner. ``TAKE`` takes the key over.
+    """
+
+    SHARE = auto()
+    REFUSE = auto()
+    TAKE = auto()
+
+
+def describe_manager(rule: Rule) -> str:
+    """Return a noun phrase for a rule's owner: its overrides file or rule set, or else its author."""
+    return f"the file or rule set {rule.manager!r}" if rule.manager else rule.author
+
+
+def describe_origin(rule: Rule) -> str:
+    """Return where a rule was set (an overrides file, a rule set or the command line), as a noun phrase."""
+    return f"the file or rule set {rule.manager}" if rule.manager else "the command line"
+
+
+def resolve_ownership(
+    old_rules: Collection[Rule], rules: Sequence[Rule], requested: Collection[Rule], ownership: Ownership, now: datetime
+) -> list[Rule]:
+    """Return the rules to store when a request for the rules in ``requested`` turns ``old_rules`` into ``rules``.
+
+    Raises ``TakeoverError``.
+    """
+    old_by_id = {rule.id: rule for rule in old_rules if not rule.is_expired(now)}
+    old_by_key = defaultdict(list)
+    for rule in old_by_id.values():
+        old_by_key[rule.scope, rule.key[0], rule.manager].append(rule)
+    managers = {rule.manager for rule in old_rules}
+    rules_by_id, conflicts = {rule.id: rule for rule in rules}, []
+    for rule in requested:
+        old = old_by_id.get(rule.id)
+        others = [item for name in managers - {rule.manager} for item in old_by_key[rule.scope, rule.key[0], name]]
+        if ownership is Ownership.SHARE and old and old.manager != rule.manager and rule.has_same_effect(old):
+            rules_by_id |= {other.id: other for other in others if rule.replaces(other)}
+            continue
+        for other in others:
+            # An overlap that was once forced does not need force again.
+            if (
+                other.id not in rules_by_id
+                or other.id == rule.id
+                or (_overlaps(rule, other) and not (old and _overlaps(old, other)))
+            ):
+                conflicts.append(f"{other} (set by {describe_manager(other)})")
+                if rules_by_id.get(other.id) == other:
+                    del rules_by_id[other.id]
+                    rules_by_id |= {rest.id: rest for rest in _give_way(other, rule)}
+    if conflicts and ownership is not Ownership.TAKE:
+        raise TakeoverError(
+            f"the change would replace or cover {format_names(dict.fromkeys(conflicts))}",
+            hint="use `force` to take the keys over, and `dry_run` to preview the change",
+        )
+    return list(rules_by_id.values())
+
+
+def _overlaps(first: Rule, second: Rule) -> bool:
+    return any(
+        is_overlapping(one.key, other.key) or _deletes_option_of(one, other) or _deletes_option_of(other, one)
+        for one, other in product(first.leaves, second.leaves)
+    )
+
+
+def _give_way(rule: Rule, winner: Rule) -> list[Rule]:
+    """Return what remains of a rule when ``winner`` takes its keys over.
+
+    A rule that loses anyway stays if the winner is temporary, or sets only a part of its value.
+    """
+    losing = [leaf for leaf in rule.leaves if _overlaps(leaf, winner)]
+    if rule.precedence < winner.precedence and (
+        winner.expires_at or all(len(leaf.key) < len(winner.key) for leaf in losing)
+    ):
+        return [rule]
+    rest = {leaf.key: leaf.value for leaf in rule.leaves if leaf not in losing}
+    return [replace(rule, value=get_value(build_mapping(rest), rule.key))] if rest else []
+
+
+def _deletes_option_of(rule: Rule, other: Rule) -> bool:
+    """Return whether a rule sets ``ensure: absent`` for a service option to which the other rule gives a value."""
+    options = (path[:-1] for path in other.option_parameters if path[-1] == "value")
+    return any(rule.option_parameters.get((*option, "ensure")) == "absent" for option in options)

@@ -1,0 +1,142 @@
+"""Find out what a raw block changes, and validate that part like any other rule.
+
+A tool that wants to change one nested key often sends the whole block. A nested leaf that equals the current value is
+therefore a *copy*, which keeps following Fuel and the other rules. Every other leaf is *pinned*. A leaf that is sent
+again keeps its class, so an old document cannot bring back a password that has been rotated since.
+
+This module performs no I/O.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from datetime import datetime
+
+from configdb_sync.basics.common.jsonvalues import (
+    ABSENT,
+    Document,
+    Json,
+    JsonOrAbsent,
+    dumps,
+    find_changed_paths,
+    is_json_equal,
+)
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.inventory.keys import (
+    get_value,
+    guess_option_key,
+    is_prefix,
+    iter_leaves,
+    overlaps_any,
+    parse_key,
+)
+from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.overrides.model.raw_documents import RawDocument, build_mapping, is_copy
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
+from configdb_sync.core.overrides.render.node_data import NodeData
+from configdb_sync.core.overrides.render.rendering import find_base_block, get_blocks, render_overrides
+from configdb_sync.core.overrides.validate.rules import Proposal, check_proposal, validate_and_convert_value
+from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_value
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.errors import SettingsError
+
+
+def select_replaced_rules(
+    rule_set: RuleSet, document: RawDocument, blocks: Mapping[str, JsonOrAbsent], named: Collection[KeyPath] = ()
+) -> set[Rule]:
+    """Return the rules that end when these blocks of a document are written or deleted.
+
+    A rule that the upgrade has kept ends when its key is changed or ``named``, or when its level loses the block.
+    """
+    rules = [rule for rule in rule_set.list_raw_rules(document.scope.levels) if rule.key[0] in blocks]
+    own_rules = {rule for rule in rules if rule.data_source == document.data_source}
+    old_blocks = {key: document.sent.get(key, ABSENT) for key in blocks}
+    changed = [*named, *(path for key in blocks for path in find_changed_paths(old_blocks[key], blocks[key], (key,)))]
+    remaining = {key for key in blocks if blocks[key] is not ABSENT}
+    remaining.update(rule.key[0] for rule in rules if rule.sent and rule not in own_rules)
+    replaced = {rule for rule in own_rules if rule.sent or overlaps_any(rule.key, changed)}
+    return replaced.union(rule for rule in rules if rule.key[0] not in remaining)
+
+
+def validate_raw_block(
+    proposal: Proposal,
+    rule_set: RuleSet,
+    inventory: Inventory,
+    nodes: Sequence[NodeData],
+    now: datetime,
+    *,
+    read_samples: Callable[[], Iterable[Document]],
+    reader_map: ReaderMap | None = None,
+) -> Rule:
+    """Return the rule for a raw block, whose value has only the pinned leaves. Raises ``SettingsError``.
+
+    ``nodes`` are those in the rule's scope, and ``read_samples`` returns some of their complete documents.
+    """
+    rule = proposal.rule
+    nodes = [data for data in nodes if rule.data_source in data.values]
+    related_rules = [other for other in rule_set.rules if other.key[0] == rule.key[0]]
+    old = next((other for other in related_rules if other.id == rule.id and other.sent), None)
+    old_sent, old_values = (old.sent, {leaf.key: leaf.value for leaf in old.leaves}) if old else ({}, {})
+    current = _list_current_blocks(rule, [other for other in related_rules if other is not old], nodes, now)
+    pinned, changed = {}, {}
+    for key, leaf in iter_leaves(rule.value, rule.key):
+        is_same = is_json_equal(leaf, get_value(old_sent, key))
+        if key in old_values and (is_same or is_json_equal(leaf, old_values[key])):
+            pinned[key] = old_values[key]
+        elif any(is_prefix(key, path) for path in proposal.named) or not (is_same or is_copy(key, leaf, current)):
+            _check_not_a_path(key, nodes, read_samples)
+            check_value(key, leaf)
+            changed[key] = leaf
+    if changed:
+        proposal = replace(proposal, rule=replace(rule, value=build_mapping(changed)[rule.key[0]], sent=None))
+        check_proposal(proposal, inventory, [rule.data_source or ""])
+        converted = validate_and_convert_value(proposal, nodes, related_rules, now, (), reader_map=reader_map)
+        pinned |= iter_leaves(converted.value, rule.key)
+    rule = replace(rule, value=build_mapping(pinned).get(rule.key[0], {}), replace=pinned == {rule.key: {}})
+    return old if old and is_json_equal([old.sent, old.value], [rule.sent, rule.value]) else rule
+
+
+def _list_current_blocks(
+    rule: Rule, other_rules: Collection[Rule], nodes: Iterable[NodeData], now: datetime
+) -> Iterable[Sequence[JsonOrAbsent]]:
+    """Return for each node the blocks from which a tool may have copied. Nodes with the same blocks appear once.
+
+    These are the block that Hiera finds with all other rules, the one with only the rules that this rule outranks, and
+    the stored one, which differs while a change is held.
+    """
+    source, (key,) = rule.data_source or "", rule.key
+    found = {}
+    for data in nodes:
+        leaves = select_active_rules(other_rules, data.node, now)
+        variants = dict.fromkeys([tuple(leaves), tuple(leaf for leaf in leaves if rule.outranks(leaf))])
+        documents = [render_overrides(data, variant).effective for variant in variants]
+        blocks = [find_base_block(data, get_blocks(effective, key), source, key) for effective in documents]
+        blocks.append(get_value(data.rendered, (source, key)))
+        found[tuple(map(id, blocks))] = blocks
+    return found.values()
+
+
+def _check_not_a_path(
+    key: KeyPath, nodes: Collection[NodeData], read_samples: Callable[[], Iterable[Document]]
+) -> None:
+    """Raise ``InvalidRuleError`` if a new name in ``key`` is really the path of an existing key or a service option.
+
+    In a document, ``rabbit.user`` and ``nova.conf:DEFAULT/debug`` are literal names, which no task reads.
+    """
+    for depth, name in enumerate(key):
+        path = key[:depth]
+        with suppress(SettingsError):
+            # Somebody may have pasted a whole KEY=VALUE as the name, and the value may be a password.
+            path += parse_key(guess_option_key((name,)) or name.partition("=")[0])
+        documents = (document for data in nodes for document in data.values.values())
+        if len(path) <= depth + 1 or any(get_value(document, key[: depth + 1]) is not ABSENT for document in documents):
+            continue
+        is_option = not depth and path[0] == CONFIGURATION_KEY
+        if is_option or any(get_value(document, path) is not ABSENT for document in read_samples()):
+            nested: Json = build_mapping({path: "VALUE"})
+            raise InvalidRuleError(
+                f"{format_key(path)} is written as one name, which would add a new key instead of changing it",
+                hint=f"nest it, as in {dumps(nested)}",
+            )

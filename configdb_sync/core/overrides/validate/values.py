@@ -1,0 +1,247 @@
+"""Parse and check a new value, and convert it to the type of the old one. This module performs no I/O."""
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps
+from configdb_sync.basics.common.masking import contains_mask, is_secret_path
+from configdb_sync.basics.common.secret_patterns import may_be_secret
+from configdb_sync.basics.common.yaml_input import load_yaml, load_yaml_as_strings
+from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.configdb.client import typed
+from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.overrides.options import service_options
+from configdb_sync.errors import SettingsError
+
+_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?P<fraction>\.[0-9]+)?")
+_PLAIN_ITEMS = re.compile(r"[\w./][\w.:/-]*(, *[\w./][\w.:/-]*)*")
+_BOOLEANS = {"true": True, "false": False}
+_YAML_STARTS = ("[", "{", '"', "'")
+TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
+_MAX_REASON_LENGTH = 1000
+_MAX_DEPTH = 100
+
+
+class InvalidRuleError(SettingsError):
+    """A rule is malformed, or cannot be applied to any node."""
+
+
+class TypeMismatchError(InvalidRuleError):
+    """The value has a different type from the one it replaces, and cannot be converted."""
+
+
+@dataclass(frozen=True)
+class Untyped:
+    """A value from the command line whose type has not been determined yet.
+
+    For example, ``1.10`` becomes a string if the key's current value is a string, and a number otherwise.
+    """
+
+    text: str = field(repr=False)
+
+    def parse(self) -> Json:
+        """Convert the text to a value. Raises ``SettingsError`` if the text is empty or invalid.
+
+        Text that starts like a list, a mapping or a quoted string, such as ``[a, b]``, is parsed as YAML. Numbers,
+        ``true``, ``false`` and ``null`` become the corresponding Python values. Any other text remains a string.
+        """
+        if not self.text:
+            raise InvalidRuleError("the value is empty", hint="write KEY='\"\"' for an empty string")
+        if self.text.startswith(_YAML_STARTS):
+            try:
+                return load_yaml(self.text)
+            except ValueError as error:
+                hint = "quote the value if it is a string"
+                if self.text.startswith(("[", "{")) and not self.text.endswith(("]", "}")):
+                    hint = f"a shell splits at spaces, so write KEY='[a, b]'; {hint}"
+                raise InvalidRuleError(f"the value is invalid: {error}", hint=hint) from None
+        return None if self.text == "null" else _parse_scalar(self.text)
+
+    @property
+    def spelling(self) -> Json:
+        """The same structure as ``parse`` returns, but with each scalar as the exact string that the user entered."""
+        return load_yaml_as_strings(self.text) if self.text.startswith(_YAML_STARTS) else self.text
+
+
+@dataclass(frozen=True)
+class Secret:
+    """A value that is always masked in output, regardless of its key."""
+
+    value: Json = field(repr=False)
+
+
+def unwrap_value(key: KeyPath, wrapped_value: Secret | Untyped | JsonOrAbsent) -> tuple[JsonOrAbsent, Json]:
+    """Unwrap and validate a ``Secret``, ``Untyped`` or plain value. Raises ``SettingsError``.
+
+    Returns:
+        The parsed value, and the value as the user typed it. The second item is None unless the value was ``Untyped``.
+    """
+    value = wrapped_value.value if isinstance(wrapped_value, Secret) else wrapped_value
+    spelling = None
+    if isinstance(value, Untyped):
+        try:
+            value, spelling = value.parse(), value.spelling
+        except InvalidRuleError as error:
+            raise replace(error, message=f"{format_key(key)}: {error.message}") from None
+        value = service_options.restore_spelling(key, value, spelling)
+    if value is not ABSENT:
+        check_value(key, value, sensitive=isinstance(wrapped_value, Secret))
+    return value, spelling
+
+
+def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
+    """Raise ``SettingsError`` for a value that is not JSON, contains a masked placeholder, or is an empty secret."""
+    key_text = format_key(key)
+    try:
+        typed.check_json(value)
+    except ValueError as error:
+        raise InvalidRuleError(f"the value of {key_text} is invalid: {error}", hint="use JSON types only") from None
+    typed.check_storable_strings(value)
+    # The rules document adds more levels of nesting around the value, and must remain parsable.
+    if _measure_depth(value) > _MAX_DEPTH:
+        raise InvalidRuleError(f"the value of {key_text} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
+    check_no_mask(key, value)
+    if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
+        raise InvalidRuleError(
+            f"the secret value of {key_text} is empty", hint="check the file or variable that provides it"
+        )
+
+
+def check_no_mask(key: KeyPath, value: JsonOrAbsent) -> None:
+    """Raise ``InvalidRuleError`` if a key or its value contains the placeholder of a masked secret."""
+    if value is not ABSENT and contains_mask([key, value]):
+        raise InvalidRuleError(
+            f"the value of {format_key(key)} contains a masked placeholder copied from output",
+            hint="replace it with the real secret, which `configdb-sync lookup KEY --node NODE --show-secrets` prints",
+        )
+
+
+def _measure_depth(value: Json) -> int:
+    if not isinstance(value, (dict, list)):
+        return 0
+    return 1 + max(map(_measure_depth, value.values() if isinstance(value, dict) else value), default=0)
+
+
+def check_reason(reason: object) -> None:
+    """Raise ``SettingsError`` for a reason that cannot be stored."""
+    if reason is not None and not isinstance(reason, str):
+        raise InvalidRuleError(f"the reason must be a string, not {type(reason).__name__}", hint="pass a string")
+    typed.check_storable_strings(reason)
+    if len(reason or "") > _MAX_REASON_LENGTH:
+        raise InvalidRuleError("the reason is too long", hint=f"use at most {_MAX_REASON_LENGTH} characters")
+
+
+def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
+    """Raise ``InvalidRuleError`` if ``target`` can never be a valid value for ``key``.
+
+    A ``target`` of ``ABSENT`` stands for the removal of the key.
+    """
+    if target is ABSENT and len(key) == 1:
+        raise InvalidRuleError(
+            f"ConfigDB cannot remove the top-level key {format_key(key)}", hint="set the key to null instead"
+        )
+    if get_option_title(key) and (target is ABSENT or target is None):
+        raise InvalidRuleError(
+            f"{format_key(key)} would be left without a value",
+            hint=f"to keep the option out of its file, set {format_key((*key[:-1], 'ensure'))}=absent",
+        )
+    items = target if isinstance(target, list) else [target]
+    if get_option_title(key) and any(isinstance(item, dict) for item in items):
+        raise InvalidRuleError(
+            f"the value of {format_key(key)} contains a mapping, but an option is text",
+            hint="""to write JSON to the file, put it in single quotes, as in "KEY='{\\"a\\": 1}'\"""",
+        )
+    if path := service_options.find_missing_mapping(key, target):
+        raise InvalidRuleError(
+            f"{format_key(path)} must be a mapping, or Puppet's tasks fail", hint=service_options.SYNTAX_HINT
+        )
+
+
+def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], spelling: Json = None) -> Json:
+    """Convert ``value`` to the type of the values that it replaces. Null is compatible with every type.
+
+    See ``Proposal`` for ``spelling``. Raises ``TypeMismatchError`` if there is no unambiguous conversion.
+    """
+    type_names = {
+        TYPE_NAMES[type(old_value)]
+        for old_value in replaced_values
+        if old_value is not None and old_value is not ABSENT
+    }
+    # Service options are written as text, so a string such as `0770` or `on` may replace a number or a boolean.
+    is_option_text = isinstance(value, str) and get_option_title(key) and type_names <= {"number", "boolean"}
+    if value is None or not type_names or is_option_text:
+        return value
+    if TYPE_NAMES[type(value)] in type_names:
+        if isinstance(value, list):
+            return _convert_list_items(value, replaced_values, spelling)
+        if not isinstance(value, dict):
+            return value
+        return {
+            name: convert_value(
+                (*key, name),
+                child,
+                [get_value(old_value, (name,)) for old_value in replaced_values],
+                get_value(spelling, (name,)),
+            )
+            for name, child in value.items()
+        }
+    if type_names == {"string"} and isinstance(value, (bool, int, float)):
+        return _format_scalar(value, spelling)
+    if isinstance(value, str) and type_names == {TYPE_NAMES[type(scalar := _parse_scalar(value))]}:
+        return scalar
+    expected_type = " or ".join(sorted(type_names))
+    raise TypeMismatchError(
+        f"{format_key(key)} is a {expected_type}, but the new value is a {TYPE_NAMES[type(value)]}",
+        hint=explain_type(key, expected_type, value, spelling),
+    )
+
+
+def explain_type(key: KeyPath, type_name: str, value: Json, spelling: Json) -> str:
+    """Return a hint on how to write a value of the expected type.
+
+    The hint quotes the user's value only if it was typed on a command line.
+    """
+    key_text = format_key(key)
+    if type_name == "list":
+        is_repeatable = isinstance(spelling, str) and _PLAIN_ITEMS.fullmatch(spelling) and not may_be_secret(spelling)
+        items = spelling.replace(",", " ").split() if is_repeatable else ("a", "b")
+        hint = f"write a list in brackets: {key_text}='[{', '.join(items)}]'"
+        # If a string was given, the user almost certainly forgot the brackets. Do not suggest changing the type, which
+        # would break the tasks that read the key.
+        return hint if isinstance(value, str) else f"{hint}, or use `change_type`"
+    if type_name == "string" and isinstance(value, list):
+        # Fuel keeps some lists in one string.
+        return (
+            f"write the items without brackets, as in {key_text}=a,b; to replace the string with a real list, keep the"
+            " brackets and use `change_type`"
+        )
+    if type_name == "mapping":
+        return (
+            f"set a nested key, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"
+            " for another type, use `change_type`"
+        )
+    return f"pass {'true or false' if type_name == 'boolean' else f'a {type_name}'}, or use `change_type`"
+
+
+def _convert_list_items(items: list[Json], replaced_values: Sequence[Json], spelling: Json) -> list[Json]:
+    """Turn numbers and booleans into strings if the replaced lists hold only strings."""
+    if {type(item) for old_value in replaced_values if isinstance(old_value, list) for item in old_value} != {str}:
+        return items
+    spellings = spelling if isinstance(spelling, list) else [None] * len(items)
+    return [
+        _format_scalar(item, text) if isinstance(item, (bool, int, float)) else item
+        for item, text in zip(items, spellings, strict=True)
+    ]
+
+
+def _format_scalar(value: Json, spelling: Json) -> str:
+    """Return a number or boolean as a string, spelled as the user wrote it if that is known."""
+    return spelling if isinstance(spelling, str) else dumps(value)
+
+
+def _parse_scalar(text: str) -> Json:
+    """Return the number or boolean that ``text`` spells, or else ``text`` itself."""
+    if match := _NUMBER.fullmatch(text):
+        return float(text) if match["fraction"] else int(text)
+    return _BOOLEANS.get(text.lower(), text)
