@@ -32,7 +32,7 @@ def test_new_node_gets_no_held_value_even_if_no_failure_was_recorded(tmp_path):
         rule_set = storage.read_rules()
     (hold,) = rule_set.holds
     assert not rule_set.failures
-    assert [override.target for override in hold.copies[0].overrides] == [{"db_password": "old", "port": 4}]
+    assert [(rule.key, rule.target) for rule in hold.copies[0].rules] == [(("nova", "port"), 4)]
 
 
 @pytest.mark.parametrize(

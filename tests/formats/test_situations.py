@@ -1,6 +1,8 @@
 """Failed and unfinished rollouts, and awkward overrides, as each release really stored them, survive the upgrade."""
 
 import json
+import re
+import shlex
 import shutil
 from contextlib import closing
 from functools import partial
@@ -85,6 +87,33 @@ def test_commands_read_the_state_and_the_first_sync_does_what_the_release_would_
     changed_paths = {path for path, _ in before.items() ^ hash_files(root).items()}
     assert {path: yaml.safe_load((root / path).read_text()) for path in changed_paths} == expected
     assert fuel.env.plan().writes == 0
+
+
+@pytest.mark.parametrize(
+    ("situation", "nova"),
+    [
+        ("0.1.5/raw-partial-block", {"db_password": "newest", "port": 4}),
+        ("0.1.5/raw-stale-copy", {"db_password": "newest", "port": 4}),
+        ("0.1.5/rule-drops-keys", {"db_password": "newest", "port": 1}),
+    ],
+)
+def test_upgrade_and_doctor_name_the_command_that_lets_fuels_value_through(fuel, situation, nova):
+    cli, pattern = fuel.cloud.cli, r"run `configdb-sync ((?:config rm-override|override unset)[^`]*)`"
+    doctor, upgrade = (" ".join(f"{result.out} {result.err}".split()) for result in (cli("doctor"), cli("sync")))
+    commands = re.findall(pattern, doctor)
+    assert commands == re.findall(pattern, upgrade) != []
+    for command in commands:
+        assert cli(*shlex.split(command)).code == ExitCode.OK
+    fuel.cloud.rewrite(2, nova={"db_password": "newest", "port": 1})
+    fuel.cloud.sync()
+    assert fuel.cloud.read(2)["nova"] == nova
+    assert not re.findall(pattern, " ".join(cli("doctor").out.split()))
+
+
+@pytest.mark.parametrize("situation", ["0.1.5/raw-above-nodes", "0.1.5/raw-partial-block", "0.1.5/rule-drops-keys"])
+def test_deployed_override_needs_no_deployment_after_the_upgrade(fuel, situation):
+    fuel.cloud.sync()
+    assert fuel.env.deploy().deployed_ids == ()
 
 
 @pytest.mark.parametrize("situation", PORTS_WHILE_HELD)

@@ -101,7 +101,7 @@ class _SyncedDocument:
             view = build_view(self.hooks.session, client, self.location.environment_id)
             return RawDocuments(view).read(_build_address(view, self.location), self.kind)
 
-    def write(
+    def update(
         self,
         authorship: Authorship,
         check: Callable[[Document], None],
@@ -170,4 +170,6 @@ def _translate_errors() -> Iterator[None]:
     except UnknownNodeError as error:
         raise MissingObjectError(str(error)) from None
     except ConfigDBSyncError as error:
-        raise DataConflictError(str(error)) from None
+        # ConfigDB's API has no such parameter.
+        message = str(error).replace("`change_type`", "`configdb-sync config override --change-type`")
+        raise DataConflictError(message) from None

@@ -146,7 +146,7 @@ def _update_document(
             raise build_precondition_error(path.kind, digest)
 
     if request.synced is not None:
-        document, warnings = request.synced.write(
+        document, warnings = request.synced.update(
             authorship, check, lambda old: transform(lambda: build_content(old)).to_json(), named
         )
         row = request.query(lambda connection: read_document_row(connection, environment_id, path))

@@ -79,7 +79,7 @@ class SyncedDocument(Protocol):
     def read(self) -> dict[str, Json]:
         """Return the document as it was written, without the blocks that were rendered into it."""
 
-    def write(
+    def update(
         self,
         authorship: Authorship,
         check: Callable[[Document], None],

@@ -113,7 +113,7 @@ def _call_with_resolved_levels(
             if is_rendered and route.handler is revert_document:
                 raise DataConflictError(
                     "cannot revert these overrides, because their versions include values from Fuel and from rules;"
-                    " PUT the keys that you need, or use `configdb-sync history undo`"
+                    " PUT the keys that you need, or use `configdb-sync history undo ID`"
                 )
             # The shared run ID shows that the write and its rendering are one change, which has updated the status.
             request = replace(request, default_run=generate_run_id(), synced=hooks.open_document(location, path.kind))

@@ -16,9 +16,8 @@ from tests.support.addresses import resolve_address
 
 
 def set_override(client: ConfigDBClient, address: DocumentAddress, key: tuple[str, ...], value: int) -> DocumentEdit:
-    base = changes.read_without_overrides(client, address) if len(key) > 1 else {}
     return changes.update_document(
-        client, address, lambda document: edits.set_value(document, base, key, value), kind=OVERRIDES
+        client, address, lambda document: edits.set_value(document, key, value), kind=OVERRIDES
     )
 
 
@@ -49,7 +48,7 @@ def test_concurrent_writers_do_not_overwrite_each_other(embedded: ConfigDBClient
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(write, range(8)))
     expected: dict[str, Any] = {f"top{number}": number for number in range(8)}
-    expected["block"] = {"root": 1, **{f"k{number}": number for number in range(8)}}
+    expected["block"] = {f"k{number}": number for number in range(8)}
     assert changes.read_document(embedded, address, OVERRIDES) == expected
 
 

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 
 from configdb_sync.basics.common.jsonvalues import find_changed_paths, is_json_equal
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.configdb.client import edits, level_merge
-from configdb_sync.configdb.client.edits import NoSuchKeyError, NotOverriddenError
+from configdb_sync.configdb.client import edits
+from configdb_sync.configdb.client.edits import NoSuchKeyError
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.errors import SettingsError
 
@@ -22,10 +22,6 @@ VALUES = st.recursive(
 )
 DOCUMENTS = st.dictionaries(KEYS, VALUES, max_size=3)
 PATHS = st.lists(KEYS, min_size=1, max_size=3).map(tuple)
-
-
-def merge(values: dict[str, Any], overrides: dict[str, Any]) -> dict[str, Any]:
-    return level_merge.merge_levels([(values, overrides)])
 
 
 @pytest.mark.slow
@@ -59,14 +55,11 @@ def test_invalid_keys_are_rejected(text: str) -> None:
 
 
 @pytest.mark.slow
-@given(DOCUMENTS, DOCUMENTS, PATHS, VALUES)
-def test_override_changes_only_its_key(
-    values: dict[str, Any], overrides: dict[str, Any], path: tuple[str, ...], value: Any
-) -> None:
-    before = merge(values, overrides)
-    original_inputs = copy.deepcopy((values, overrides))
+@given(DOCUMENTS, PATHS, VALUES)
+def test_set_value_changes_only_its_key(before: dict[str, Any], path: tuple[str, ...], value: Any) -> None:
+    original = copy.deepcopy(before)
     try:
-        after = merge(values, edits.set_value(overrides, before, path, value))
+        after = edits.set_value(before, path, value)
     except NoSuchKeyError:
         parent_paths = [path[:end] for end in range(1, len(path))]
         parents = [
@@ -78,88 +71,24 @@ def test_override_changes_only_its_key(
     for changed_path in find_changed_paths(before, after):
         # Only the key itself, its parents and its children may change.
         assert changed_path[: len(path)] == path[: len(changed_path)]
-    assert is_json_equal(list(original_inputs), [values, overrides])
-
-
-@pytest.mark.slow
-@given(DOCUMENTS, PATHS, VALUES)
-def test_removing_an_override_undoes_setting_it(values: dict[str, Any], path: tuple[str, ...], value: Any) -> None:
-    try:
-        overrides = edits.set_value({}, values, path, value)
-    except NoSuchKeyError:
-        return
-    if is_json_equal(merge(values, overrides), values):
-        return
-    assert edits.remove_override(overrides, values, path) == {}
-
-
-@pytest.mark.slow
-@given(DOCUMENTS, DOCUMENTS, PATHS)
-def test_removing_an_override_restores_the_base_value(
-    values: dict[str, Any], overrides: dict[str, Any], path: tuple[str, ...]
-) -> None:
-    try:
-        after = merge(values, edits.remove_override(overrides, values, path))
-    except NotOverriddenError:
-        return
-    if edits.has_key(values, path):
-        assert is_json_equal(edits.get_value(after, path), edits.get_value(values, path))
-    else:
-        # The key is gone, unless it is a list index that the next item has moved into.
-        assert not edits.has_key(after, path) or isinstance(edits.get_value(merge(values, overrides), path[:-1]), list)
-    before = merge(values, overrides)
-    for changed_path in find_changed_paths(before, after):
-        # Only the key itself, its parents and its children may change.
-        assert changed_path[: len(path)] == path[: len(changed_path)]
-
-
-def test_nested_overrides_are_removed_one_at_a_time() -> None:
-    values = {"block": {"x": 1, "y": 2}, "other": 0}
-    overrides = edits.set_value({}, values, ("block", "x"), 9)
-    overrides = edits.set_value(overrides, merge(values, overrides), ("block", "new", "deep"), True)
-    assert overrides == {"block": {"x": 9, "y": 2, "new": {"deep": True}}}
-    overrides = edits.remove_override(overrides, values, ("block", "new", "deep"))
-    assert overrides == {"block": {"x": 9, "y": 2}}
-    with pytest.raises(NotOverriddenError, match=r"does not change block\.y.*block\.x"):
-        edits.remove_override(overrides, values, ("block", "y"))
-    assert edits.remove_override(overrides, values, ("block", "x")) == {}
-
-
-def test_override_equal_to_the_base_value_can_be_removed() -> None:
-    values = {"block": {"x": 1, "y": 2}}
-    overrides = edits.set_value({}, values, ("block", "x"), 1)
-    assert edits.remove_override(overrides, values, ("block", "x")) == {}
-
-
-def test_removing_an_override_restores_a_key_that_it_omitted() -> None:
-    values = {"block": {"x": 1, "y": 2}}
-    assert edits.remove_override({"block": {"x": 9}}, values, ("block", "y")) == {"block": {"y": 2, "x": 9}}
-
-
-def test_error_lists_the_overridden_keys() -> None:
-    with pytest.raises(NotOverriddenError, match=r"z is not overridden.*a, b"):
-        edits.remove_override({"b": 1, "a": 2}, {}, ("z",))
-    with pytest.raises(NotOverriddenError, match="nothing is overridden"):
-        edits.remove_override({}, {}, ("z", "y"))
-    with pytest.raises(NotOverriddenError, match=r"overridden as a whole.*key a"):
-        edits.remove_override({"a": None}, {"a": {"b": 1}}, ("a", "b"))
+    assert is_json_equal(original, before)
 
 
 def test_list_items_are_addressed_by_index() -> None:
     document = {"nodes": [{"ip": "a"}, {"ip": "b"}]}
     assert edits.get_value(document, ("nodes", "1", "ip")) == "b"
-    assert edits.set_value({}, document, ("nodes", "1", "ip"), "c") == {"nodes": [{"ip": "a"}, {"ip": "c"}]}
+    assert edits.set_value(document, ("nodes", "1", "ip"), "c") == {"nodes": [{"ip": "a"}, {"ip": "c"}]}
     assert edits.remove_key(document, ("nodes", "0")) == {"nodes": [{"ip": "b"}]}
     for index in ("2", "-1", "01x", "²", "9" * 30):
         with pytest.raises(NoSuchKeyError):
-            edits.set_value({}, document, ("nodes", index, "ip"), "c")
+            edits.set_value(document, ("nodes", index, "ip"), "c")
 
 
 def test_missing_key_error_lists_the_available_keys() -> None:
     with pytest.raises(NoSuchKeyError, match=r"no key a\.z.*x, y"):
         edits.get_value({"a": {"y": 1, "x": 2}}, ("a", "z", "deep"))
     with pytest.raises(NoSuchKeyError, match="not a mapping"):
-        edits.set_value({}, {"a": "text"}, ("a", "b"), 1)
+        edits.set_value({"a": "text"}, ("a", "b"), 1)
 
 
 @pytest.mark.slow

@@ -179,12 +179,13 @@ class MemoryCloud:
         """What the last rollout has left for the next."""
         return self.transactions.journal.load()
 
-    def override(self, key: str, value: Any, node_ids: str) -> None:
-        """Set a rule for each of the nodes, or remove it if the value is None."""
+    def override(self, key: str, value: Any, node_ids: str, *, merge: bool = False) -> None:
+        """Set a rule for each of the nodes, or remove it if the value is None. A mapping replaces by default."""
+        replaces = isinstance(value, dict) and not merge
         path, rules, now = parse_key(key), self._view.rules, self.clock.now()
         removed = tuple(rules.pop((node_id, path)) for node_id in node_ids if (node_id, path) in rules)
         added = tuple(
-            Rule(scope=Scope("node", node_id), key=path, value=value, author="alice", created_at=now)
+            Rule(scope=Scope("node", node_id), key=path, value=value, replace=replaces, author="alice", created_at=now)
             for node_id in ("" if value is None else node_ids)
         )
         rules.update({(rule.scope.name, path): rule for rule in added})

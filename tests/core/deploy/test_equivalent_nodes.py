@@ -16,7 +16,7 @@ from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.ledger import ChangedList, CopiedValue, KeyDigest, Ledger
 from configdb_sync.core.overrides.model.rule_set import NO_RULES
 from configdb_sync.core.overrides.model.rules import Rule, Scope
-from configdb_sync.core.overrides.render.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import render
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
@@ -61,7 +61,7 @@ DIFFERENCES: dict[str, dict[str, Any]] = {
     "gap": {"gaps": (HierarchyGap("a backend is unknown"),)},
     "services": {"missing_types": frozenset({"nova_config"})},
     "rendered block": {"rendered": {"astute": {"nova": {"port": 3}}}},
-    "raw override": {"raw": (RawOverride(RawAddress("astute", (), "uid"), "3"),)},
+    "foreign block": {"foreign": {"astute": {"nova": {"port": 3}}}},
     "synced value": {"ledger": Ledger(synced=frozenset({KeyDigest(PORT, "astute", "x")}))},
     "copy": {"ledger": Ledger(copied=frozenset({CopiedValue(PORT, "x", "astute", PORT, "y")}))},
     "changed list": {"ledger": Ledger(changed_lists=frozenset({ChangedList("astute", PORT, "x", "y")}))},

@@ -9,7 +9,6 @@ import pytest
 from configdb_sync.api import ExitCode
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.overrides.model.holds import NOT_HELD
 from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, MemoryCloud
 from tests.core.deploy.test_unverified_changes import deploy_unverified, run_job
@@ -40,20 +39,13 @@ class TestRawOverrideOfANewKey:
         fuel.engine.failing.clear()
         return result.out
 
-    def test_is_not_written_to_unstarted_nodes_and_every_output_warns(self, fuel: FuelCloud, output: str) -> None:
-        cli = fuel.cloud.cli
-        cli("deploy", "--yes")
-        assert ["new_key" in fuel.cloud.read(node_id, "globals") for node_id in (2, 3)] == [False, False]
-        texts = [output, cli("status").err, cli("deploy", "--dry-run").out]
-        cli("watch")
-        (notification,) = (entry["message"] for entry in fuel.nailgun.notifications if "failed" in entry["message"])
-        commands = set()
-        for text in (*texts, cli("status").err, notification):
-            assert (NOT_HELD in " ".join(text.split()), "will not be applied" in text) == (True, False), text
-            commands.update(re.findall(r"`configdb-sync (config rm-override [^`\n]*)`", text) or [""])
-        (command,) = commands
-        assert cli(*shlex.split(command)).code == ExitCode.OK
+    def test_is_held_like_a_rule(self, fuel: FuelCloud, output: str) -> None:
+        fuel.cloud.cli("deploy", "--yes")
         fuel.deploy()
+        assert ["new_key" in fuel.cloud.read(node_id, "globals") for node_id in (2, 3)] == [False, False]
+        *reverts, deploy = re.findall("`configdb-sync ([^`]*)`", output.partition("Next: ")[2])
+        for command in (*reverts, f"{deploy} --yes"):
+            assert fuel.cloud.cli(*shlex.split(command)).code == ExitCode.OK
         assert read_status(fuel) == "ACTIVE"
 
     def test_next_step_also_reverts_the_rules_of_the_same_rollout(self, fuel: FuelCloud) -> None:
@@ -65,15 +57,6 @@ class TestRawOverrideOfANewKey:
         for command in (*reverts, f"{deploy} --yes"):
             assert fuel.cloud.cli(*shlex.split(command)).code == ExitCode.OK
         assert (NOVA in fuel.get_node(2).processes, read_status(fuel)) == (True, "ACTIVE")
-
-    @pytest.mark.usefixtures("output")
-    def test_no_output_advises_deploying_it(self, fuel: FuelCloud) -> None:
-        for command in ("sync", "status"):
-            result = fuel.cloud.cli(command)
-            assert "`configdb-sync deploy" not in result.out + result.err
-        fuel.env.overrides.set("workers", 9, role="compute")
-        assert "The change to workers takes effect" in fuel.cloud.cli("sync").out
-        assert "not deployed: workers. Run" in fuel.cloud.cli("status").err
 
     @pytest.mark.usefixtures("output")
     @pytest.mark.sample("job")

@@ -157,6 +157,15 @@ def test_mapping_that_overlaps_a_held_key_waits_entirely(computes: MemoryCloud, 
     assert (computes.list_values(), computes.list_values(OTHER_TITLE)) == ([previous] * 3, [6] * 3)
 
 
+def test_only_the_held_leaf_of_a_merging_mapping_waits(computes: MemoryCloud) -> None:
+    deploy_values(computes, {OPTION: BAD})
+    computes.override(
+        "configuration.nova_config", {TITLE: {"value": BAD}, OTHER_TITLE: {"value": 6}}, "123", merge=True
+    )
+    computes.deploy_in_fuel()
+    assert (computes.list_values(), computes.list_values(OTHER_TITLE)) == ([None] * 3, [6] * 3)
+
+
 class TestFailedRemoval:
     @pytest.fixture(autouse=True)
     def _fail(self, controllers: MemoryCloud) -> None:

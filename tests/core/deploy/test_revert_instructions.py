@@ -33,5 +33,5 @@ def test_only_the_last_setting_of_a_key_is_undone(action: str, rule: Rule, revis
 
 def test_removed_raw_override_is_restored_only_if_its_removal_was_the_cause() -> None:
     block = BlockChange("globals", (), "overrides", "debug", compute_digest(1), compute_digest(ABSENT))
-    advice = format_revert_instructions([replace(FIRST, added=(), blocks=(block,))], [], [])
+    advice = format_revert_instructions([replace(FIRST, added=(), blocks=(block,))], [])
     assert "If removing an override caused the failure" in advice

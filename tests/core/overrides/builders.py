@@ -5,6 +5,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.rule_set import NO_RULES
@@ -21,6 +22,11 @@ HIERARCHY = ("override/node", "globals", "astute")
 
 def build_rule(key: str, value: Any = None, scope: Scope = ALL_NODES, **fields: Any) -> Rule:
     return Rule(scope=scope, key=parse_key(key), value=value, author="alice", created_at=NOW, **fields)
+
+
+def build_raw_rule(source: str, key: str, pinned: Any, levels: LevelPath = ()) -> Rule:
+    """Return the rule for a raw block of which all leaves are pinned."""
+    return build_rule(key, pinned, Scope.for_levels(levels, 1), data_source=source, sent={key: pinned})
 
 
 def render_rules(data: NodeData, rules: Iterable[Rule]) -> Rendering:

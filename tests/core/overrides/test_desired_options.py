@@ -2,7 +2,6 @@
 
 import json
 import subprocess
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -11,13 +10,22 @@ from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.options.service_options import format_option_texts
 from configdb_sync.core.overrides.render import rendering as rendering_module
 from configdb_sync.core.overrides.render.desired_options import list_desired_options
-from configdb_sync.core.overrides.render.node_data import RawAddress, RawOverride
 from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.report.effects import compute_state
 from configdb_sync.core.overrides.tracking.observations import observe_keys
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.validate.values import Untyped, unwrap_value
-from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, build_data, build_rule, render_rules
+from tests.core.overrides.builders import (
+    CINDER,
+    CONTROLLER,
+    LATER,
+    NODE,
+    NODE_1,
+    build_data,
+    build_raw_rule,
+    build_rule,
+    render_rules,
+)
 from tests.hiera_backend.backend import require_programs
 from tests.support.cloud import Cloud
 
@@ -90,9 +98,9 @@ def test_hidden_override_wants_nothing(parameters: dict[str, Any]) -> None:
     data, rule = build_data({"globals": build_document(**parameters)}), build_rule(OPTION, 4, data_source="astute")
     rendering = render_rules(data, [rule])
     assert (list_texts(rendering), compute_state(rendering, rule).is_problem) == ([], True)
-    raw = RawOverride(RawAddress("astute", NODE.levels, "configuration"), build_document(value=5)["configuration"])
-    assert list_texts(render_rules(replace(data, raw=(raw,)), [])) == []
-    assert list_texts(render_rules(build_data({}, raw=(raw,)), [rule])) == [("5",)]
+    raw = build_raw_rule("astute", "configuration", build_document(value=5)["configuration"], NODE.levels)
+    assert list_texts(render_rules(data, [raw])) == []
+    assert list_texts(render_rules(build_data({}), [raw, rule])) == [("5",)]
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""A sync reports a value that a raw override holds back, without waiting for the watcher."""
+"""A sync reports a value that a rule hides, without waiting for the watcher."""
 
 from contextlib import closing
 
@@ -10,7 +10,7 @@ from tests.support.statuses import assert_all_views_agree
 
 pytestmark = pytest.mark.parametrize("server", ["sqlite"])
 
-HELD_BACK = [("value-held-back", "2", "nova.db_password")]
+HELD_BACK = [("value-held-back", "2", "servers")]
 
 
 def list_findings(cloud: Cloud) -> list[tuple[str, str | None, str | None]]:
@@ -19,13 +19,16 @@ def list_findings(cloud: Cloud) -> list[tuple[str, str | None, str | None]]:
     return [(finding.kind.value, finding.node, finding.key) for finding in findings if finding.key]
 
 
-def hold_back_password(cloud: Cloud) -> None:
-    cloud.put_overrides(2, "astute", {"nova": {"db_password": "old", "port": 3}})
-    cloud.rewrite(2, nova={"db_password": "new", "port": 1})
+def hide_changed_list(cloud: Cloud) -> None:
+    cloud.rewrite(2, servers=["a"])
+    cloud.sync()
+    cloud.put_overrides(2, "astute", {"servers": ["mine"]})
+    cloud.sync()
+    cloud.rewrite(2, servers=["a", "b"])
 
 
 def test_sync_opens_and_resolves_the_finding(cloud: Cloud) -> None:
-    hold_back_password(cloud)
+    hide_changed_list(cloud)
     cloud.sync()
     assert list_findings(cloud) == HELD_BACK
     cloud.put_overrides(2, "astute", {})
@@ -35,7 +38,7 @@ def test_sync_opens_and_resolves_the_finding(cloud: Cloud) -> None:
 
 @pytest.mark.slow
 def test_finding_stays_open_until_the_node_is_examined_and_fixed(cloud: Cloud) -> None:
-    hold_back_password(cloud)
+    hide_changed_list(cloud)
     for stage in ("pre", "main", "post", None, None, None):
         assert cloud.cli("sync", *(("--stage", stage) if stage else ())).code == 0
         assert list_findings(cloud) == HELD_BACK

@@ -54,8 +54,8 @@ def test_every_copy_belongs_to_a_derived_key() -> None:
     ("rule", "verb"),
     [
         (build_rule(INPUT, remove=True), "is"),
-        (build_rule("quantum_settings.L2", {"base_mac": "new", "mtu": 1}), "is"),
-        (build_rule("quantum_settings.L2", {"base_mac": "new", "mtu": 2}), "may be"),
+        (build_rule("quantum_settings.L2", {"base_mac": "new", "mtu": 1}, replace=True), "is"),
+        (build_rule("quantum_settings.L2", {"base_mac": "new", "mtu": 2}, replace=True), "may be"),
     ],
 )
 def test_rule_is_shadowed_if_all_of_its_changes_are_hidden(rule: Rule, verb: str) -> None:

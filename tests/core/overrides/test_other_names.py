@@ -51,7 +51,7 @@ def test_sync_warns_once_about_the_raw_override_of_another_tool(master: Master) 
     master.set_rules(build_rule(HEAT, {"amqp": "DEBUG"}))
     master.set_overrides("globals", {PLAIN: {"amqp": "DEBUG"}})
     [warning] = master.sync().nodes[0].plan.warnings
-    assert (warning.kind, warning.message.rpartition("also override ")[2]) == (WarningKind.OTHER_NAME, NOVA)
+    assert (warning.kind, warning.message.rpartition("also override ")[2]) == (WarningKind.OTHER_NAME, f"{NOVA}.amqp")
     assert not master.sync().nodes[0].plan.warnings
 
 

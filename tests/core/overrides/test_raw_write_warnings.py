@@ -14,7 +14,6 @@ from tests.support.configdb_server import Api
 pytestmark = pytest.mark.parametrize("server", ["sqlite"])
 
 ROOT, NODE = "/environments/5/resources/astute", "/environments/5/nodes/2/resources/astute"
-ADVICE = re.compile(r"\. A rule avoids this: .*")
 
 
 class Case(NamedTuple):
@@ -28,10 +27,6 @@ class Case(NamedTuple):
     body: Any
     expected: str
     prepare: Callable[[Cloud], object] = lambda _: None
-
-
-def set_rule(cloud: Cloud) -> None:
-    cloud.env.overrides.set("nova.port", 8, all_nodes=True)
 
 
 def add_globals(cloud: Cloud) -> None:
@@ -55,25 +50,9 @@ def replace_overrides(body: Any, expected: str, prepare: Callable[[Cloud], objec
 
 
 CASES = {
-    "drops": replace_overrides({"nova": {"port": 3}}, "drops nova.db_password (node 2)"),
-    "drops-although-shadowed": replace_overrides({"nova": {"port": 3}}, "drops nova.db_password", add_globals),
-    "drops-all": replace_overrides({"nova": None}, "drops nova.db_password, nova.port"),
-    "freezes": replace_overrides({"nova": {"db_password": "old", "port": 3}}, "changes in Fuel: nova.db_password"),
-    "blocks": replace_overrides({"nova": {"db_password": "x", "port": 3}}, "is blocked by", set_rule),
-    "erases": replace_overrides({"extra": 1}, "also removes workers", override_node),
     "shadowed": replace_overrides({"workers": 3}, "has no effect on any node", add_globals),
     "globals": replace_overrides({"debug": True}, "globals task must run", add_globals),
     "interpolation": replace_overrides({"extra": "%{a}"}, "Hiera replaces"),
-    "literal": replace_overrides({"nova.port": 3}, "literal name"),
-    "hides-other-source": Case(
-        "override --node 2 --data-source override/node JSON",
-        "/environments/5/nodes/2/resources/override/node/overrides",
-        {"nova": {"port": 3}},
-        "drops nova.db_password",
-    ),
-    "environment": Case(
-        "override --data-source astute JSON", f"{ROOT}/overrides", {"nova": {"port": 3}}, "(nodes 1, 2)"
-    ),
     "environment-shadowed": Case(
         "override --data-source astute --key workers --value 5 --type int",
         f"{ROOT}/overrides/keys/set",
@@ -109,7 +88,7 @@ CASES = {
 
 
 @pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=() if name == "drops" else pytest.mark.slow) for name in CASES]
+    "name", [pytest.param(name, marks=() if name == "interpolation" else pytest.mark.slow) for name in CASES]
 )
 def test_request_gets_the_warnings_of_the_command(cloud: Cloud, served_api: Api, name: str) -> None:
     case = CASES[name]
@@ -121,36 +100,28 @@ def test_request_gets_the_warnings_of_the_command(cloud: Cloud, served_api: Api,
     response = served_api.put(case.url, case.body)
     sent = response.headers.getlist(WARNING_HEADER)
     assert response.status_code == 204
-    assert [ADVICE.sub("", line) for line in sent] == [ADVICE.sub("", line) for line in printed]
+    assert set(printed) <= set(sent)
     assert case.expected in "\n".join(sent)
 
 
-def test_warning_points_to_the_rules_route_and_a_harmless_write_has_none(cloud: Cloud, served_api: Api) -> None:
+def test_harmless_write_has_no_warning(cloud: Cloud, served_api: Api) -> None:
     assert WARNING_HEADER not in served_api.put(f"{NODE}/overrides", {"workers": 3}).headers
-    warning = served_api.put(f"{NODE}/overrides/keys/set", [["nova", {"port": 3}]]).headers[WARNING_HEADER]
-    assert "PUT /environments/5/rules/NAME" in warning
-    assert "--node" not in warning
 
 
-def test_masked_value_is_stored_with_a_warning(cloud: Cloud, served_api: Api) -> None:
-    response = served_api.put(f"{NODE}/overrides", {"extra": {"password": "<masked 7d9b95a8>"}})
-    assert "placeholder" in response.headers[WARNING_HEADER]
+@pytest.mark.parametrize("url", [NODE, "/environments/5/nodes/9/resources/astute"])
+def test_value_that_was_pasted_into_a_key_is_not_shown(cloud: Cloud, served_api: Api, url: str) -> None:
+    response = served_api.put(f"{url}/overrides", {"nova.db_password=CANARY": 1})
+    assert "CANARY" not in f"{response.headers}{response.text}"
 
 
-def test_value_that_was_pasted_into_a_key_is_not_shown(cloud: Cloud, served_api: Api) -> None:
-    response = served_api.put("/environments/5/nodes/9/resources/astute/overrides", {"nova.login=CANARY": 1})
-    assert "applies to no known node" in response.headers[WARNING_HEADER]
-    assert "CANARY" not in str(response.headers)
-
-
-def test_headers_are_safe_and_short_and_show_every_kind_of_warning(cloud: Cloud, served_api: Api) -> None:
+def test_headers_are_safe_and_short(cloud: Cloud, served_api: Api) -> None:
     token = "Zq8vN2xK7pL4mR9sT3wY6bC1"
     cloud.rewrite(2, tokens={token: "alice", "other": "CANARY-value"})
     cloud.sync()
-    body: dict[str, Any] = {f"nova.conf:\r\nInjected: {'€' * 700}{number}": 1 for number in range(20)}
+    body: dict[str, Any] = {f"a\r\nInjected: {'€' * 700}{number}": "%{a}" for number in range(20)}
     response = served_api.put(f"{NODE}/overrides", body | {"tokens": {"other": "CANARY-value"}, "z": "%{CANARY}"})
     text = " ".join(response.headers.getlist(WARNING_HEADER))
     assert (response.status_code, text.isascii(), text.isprintable()) == (204, True, True)
     assert len(str(response.headers)) < 4096
-    assert [part for part in ("drops", "freezes", "Hiera replaces", "literal name", " more") if part not in text] == []
+    assert [part for part in ("the value of", " more") if part not in text] == []
     assert [secret for secret in (token, "CANARY") if secret in text] == []

@@ -9,12 +9,22 @@ import pytest
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rules import Rule
-from configdb_sync.core.overrides.render.node_data import NodeData, RawAddress, RawOverride
+from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.report.effects import compute_state
 from configdb_sync.core.overrides.tracking.pending import digest_files
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.errors import ConflictError
-from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NODE_1, build_data, build_rule, render_rules
+from tests.core.overrides.builders import (
+    CINDER,
+    CONTROLLER,
+    LATER,
+    NODE,
+    NODE_1,
+    build_data,
+    build_raw_rule,
+    build_rule,
+    render_rules,
+)
 
 NOVA = {"port": 1, "hosts": ["a"]}
 DATA = build_data({"astute": {"nova": NOVA}})
@@ -112,15 +122,17 @@ def test_rule_with_a_data_source_reports_what_shadows_it(rule: Rule, cause: str 
 
 
 @pytest.mark.parametrize(
-    ("mapping", "cause"),
-    [({"b": 2}, None), ({"a": {"y": 2}}, None), ({"a": {"x": 2}, "b": 2}, None), ({"a": {"x": 2}}, "globals")],
+    ("mapping", "causes"),
+    [
+        ({"a": {"y": 2}}, ["globals in first-match lookups"]),
+        ({"a": {"x": 2}, "b": 2}, ["globals", "globals in first-match lookups"]),
+    ],
 )
-def test_raw_mapping_is_shadowed_only_if_a_merge_hides_all_of_it(mapping: dict[str, object], cause: str | None) -> None:
-    """Service options that were set over HTTP take effect next to those in other files."""
-    raw = RawOverride(RawAddress("astute", (), "nova"), NOVA | {"options": mapping})
+def test_each_leaf_of_a_raw_mapping_has_its_own_state(mapping: dict[str, object], causes: list[str]) -> None:
+    raw = build_raw_rule("astute", "nova", {"options": mapping})
     values = {**DATA_IN_TWO_SOURCES.values, "globals": {"nova": {"options": {"a": {"x": 1}}}}}
-    rendering = render_rules(replace(DATA_IN_TWO_SOURCES, values=values, raw=(raw,)), [])
-    assert compute_state(rendering, raw).cause == cause
+    rendering = render_rules(replace(DATA_IN_TWO_SOURCES, values=values), [raw])
+    assert [compute_state(rendering, leaf).cause for leaf in raw.leaves] == causes
 
 
 def test_rules_on_the_same_block_have_separate_sync_states() -> None:
@@ -133,25 +145,17 @@ def test_rules_on_the_same_block_have_separate_sync_states() -> None:
     assert list_states(DATA, build_rule("nova.port", 1)) == ["pending"], "the values may not be those in the files"
 
 
-def test_a_raw_override_in_any_data_source_blocks_the_rules_on_its_key() -> None:
-    raw = RawOverride(RawAddress("astute", NODE.levels, "nova"), NOVA | {"port": 7})
-    rule = build_rule("nova.hosts", [])
-    rendering = render_rules(replace(DATA_IN_TWO_SOURCES, raw=(raw,)), [rule])
-    assert rendering.overrides == {}
-    assert compute_state(rendering, rule).state is State.BLOCKED
-    assert compute_state(rendering, raw).cause == "globals"
+def test_a_raw_override_of_a_node_wins_only_on_its_own_leaves() -> None:
+    rules = [build_raw_rule("astute", "nova", {"port": 7}, NODE.levels), build_rule("nova.hosts", [])]
+    rendering = render_rules(DATA, [*rules, build_rule("nova.port", 8)])
+    assert rendering.effective["astute"]["nova"] == NOVA | {"port": 7, "hosts": []}
 
 
-def test_environment_override_is_rendered_where_configdb_would_prefer_the_nodes_value() -> None:
-    environment_overrides, node_values = {"a": 1, "b": 1}, {"a": 2}
-    documents: Any = {"astute": [({}, environment_overrides), (node_values, {})]}
-    data = NodeData.from_documents(NODE, ["astute"], documents, Ledger())
-    assert render_rules(data, []).overrides == {"astute": {"a": 1}}
-    assert render_rules(data, [build_rule("a", 2), build_rule("b", 3)]).overrides == {"astute": {"b": 3}}
-
-    data = NodeData.from_documents(NODE, ["astute"], documents, Ledger(), can_render=False)
-    assert render_rules(data, []).overrides == {}
-    assert [compute_state(render_rules(data, []), raw).state.value for raw in data.raw] == ["shadowed", "pending"]
+def test_environment_override_beats_the_nodes_value_and_gives_way_to_rules() -> None:
+    data = build_data({"astute": {"a": 2}})
+    raw = [build_raw_rule("astute", "a", 1), build_raw_rule("astute", "b", 1)]
+    assert render_rules(data, raw).effective["astute"] == {"a": 1, "b": 1}
+    assert render_rules(data, [*raw, build_rule("a", 2), build_rule("b", 3)]).effective["astute"] == {"a": 2, "b": 3}
 
 
 def test_a_raw_override_written_after_reading_is_never_replaced() -> None:

@@ -37,7 +37,9 @@ SAMPLES_BY_NAME = {
     "manager": FILE_NAME,
 }
 SAMPLES_BY_TYPE = {str: "sample", bool: True, int: 7, datetime: datetime(2099, 1, 1, tzinfo=UTC)}
-OPTIONAL_FIELDS = {member.name: member.default for member in fields(Rule) if member.default is not MISSING}
+# Only raw blocks and the leaves of mappings have ``sent`` and ``parent``.
+FIELDS = [member for member in fields(Rule) if member.name not in {"sent", "parent"}]
+OPTIONAL_FIELDS = {member.name: member.default for member in FIELDS if member.default is not MISSING}
 
 
 def choose_sample(name: str, declared_type: Any) -> Any:
@@ -57,9 +59,12 @@ def server() -> str:
 @pytest.fixture
 def rules() -> list[Rule]:
     """A rule in which no field has its default, and one that has a value instead of ``remove``."""
-    rule = Rule(**{name: choose_sample(name, declared_type) for name, declared_type in get_type_hints(Rule).items()})
+    rule = Rule(**{member.name: choose_sample(member.name, get_type_hints(Rule)[member.name]) for member in FIELDS})
     assert [name for name, default in OPTIONAL_FIELDS.items() if getattr(rule, name) == default] == []
-    return [rule, replace(rule, key=("workers",), value=8, remove=False, sensitive=False)]
+    return [
+        replace(rule, replace=False),
+        replace(rule, key=("pool",), value={"size": 8}, remove=False, sensitive=False),
+    ]
 
 
 @pytest.fixture
@@ -73,7 +78,7 @@ def describe(rules: Iterable[Any]) -> list[dict[str, Any]]:
     """Return rules, or their rows in an output, as JSON with all fields of ``Rule``. Secret values are left out."""
     rows = sorted(msgspec.json.decode(msgspec.json.encode(list(rules))), key=lambda row: row["key"])
     return [
-        {member.name: row.get(member.name, "LOST") for member in fields(Rule)}
+        {member.name: row.get(member.name, "LOST") for member in FIELDS}
         | ({"value": None} if row.get("sensitive") else {})
         for row in rows
     ]
@@ -130,7 +135,7 @@ def test_dump_and_load_keep_every_field(cloud_with_rules: Cloud, rules: list[Rul
 
 @pytest.mark.parametrize("name", OPTIONAL_FIELDS)
 def test_every_optional_field_distinguishes_rules(rules: list[Rule], name: str) -> None:
-    assert replace(rules[0], **{name: OPTIONAL_FIELDS[name]}) != rules[0]
+    assert [replace(rule, **{name: OPTIONAL_FIELDS[name]}) for rule in rules] != rules
 
 
 @pytest.mark.parametrize("name", OPTIONAL_FIELDS)

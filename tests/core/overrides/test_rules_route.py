@@ -1,7 +1,7 @@
 """A tool declares a named set of rules over HTTP."""
 
 import itertools
-import json
+import threading
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import timedelta
@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from configdb_sync.api.wiring.override_access import open_editor, open_view
+from configdb_sync.api.wiring.override_access import open_editor, open_view, start_finishing_changes
+from configdb_sync.basics.common import failpoints
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.history_entries import MAX_HISTORY
 from configdb_sync.core.overrides.model.rule_set import RuleSet
@@ -230,12 +231,32 @@ def test_no_request_without_force_disables_a_rule_of_another_owner_in_its_scope(
         assert api.get(other_url).json["state"] == "pending", (other_entry, entry, expiry)
 
 
-def test_rule_that_harms_no_other_rule_needs_no_force(cloud: Cloud, api: AdminEndpoint) -> None:
+def test_mapping_beside_another_owners_leaf_needs_no_force(cloud: Cloud, api: AdminEndpoint) -> None:
     cloud.env.overrides.set("nova.port", 3, role="compute")
-    cloud.env.overrides.set(DEBUG, value=True, role="compute", duration="1h")
-    parent = {"key": "nova", "value": {"port": 4}, "role": "compute"}
-    deletion = {"key": f"{DEBUG}.ensure", "value": "absent", "role": "compute"}
-    assert put(api, parent, deletion).status == 200
+    assert put(api, {"key": "nova", "value": {"db_password": "new"}, "role": "compute"}).status == 200
+
+
+OVERLAPS = {
+    "leaf in a mapping": (PORT, PORT | {"key": "nova", "value": {"port": 9}}),
+    "sibling of a replaced mapping": (PORT, PORT | {"key": "nova", "value": {"db_password": "x"}, "replace": True}),
+    "scalar parent": (PORT, PORT | {"key": "nova", "value": "text", "change_type": True}),
+    "temporary rule": (PORT, PORT | {"value": 9, "until": "2099-01-01"}),
+    "deleted option": (PORT | {"key": DEBUG, "value": True}, PORT | {"key": f"{DEBUG}.ensure", "value": "absent"}),
+}
+
+
+@pytest.mark.parametrize("step", [1, -1])
+@pytest.mark.parametrize("name", OVERLAPS)
+def test_overlap_needs_force_whoever_came_first(api: AdminEndpoint, name: str, step: int) -> None:
+    first, second = (entry | {"new_key": True, "change_type": True} for entry in OVERLAPS[name][::step])
+    assert put(api, first).status == 200
+    assert put(api, second, url="/environments/5/rules/other").status == 409
+
+
+def test_export_that_is_applied_again_leaves_a_tools_rules_alone(cloud: Cloud, api: AdminEndpoint) -> None:
+    etag = put(api, PORT, WORKERS).etag
+    result = cloud.env.overrides.apply(parse_file(cloud.env.overrides.export().text))
+    assert (result.change, api.get(URL).etag) == (None, etag)
 
 
 def test_existing_rule_needs_force_when_it_starts_to_cover_another(cloud: Cloud, api: AdminEndpoint) -> None:
@@ -295,7 +316,7 @@ def test_set_is_synced_only_when_every_node_has_its_values(cloud: Cloud, api: Ad
     assert (rule_set["state"], rule_set["deployed"]) == ("synced", False)
     assert [entry["status"]["state"] for entry in rule_set["overrides"]] == ["synced", "unused"]
     cloud.put_overrides(2, "astute", {"workers": 6})
-    assert api.get(URL).json["state"] == "blocked"
+    assert api.get(URL).json["state"] == "shadowed"
 
 
 def read_state(api: AdminEndpoint) -> str:
@@ -317,11 +338,11 @@ SMALLER_SETS = {
 def test_set_is_pending_until_a_removed_value_has_left_the_files(
     cloud: Cloud, api: AdminEndpoint, change: str, uncovers_rule: bool
 ) -> None:
-    put(api, PORT, WORKERS | {"until": "2099-01-01"})
     if uncovers_rule:
         cloud.env.overrides.apply(
             parse_file("{version: 1, name: git, overrides: [{key: workers, value: 3, all: true}]}")
         )
+    put(api, PORT, WORKERS | {"until": "2099-01-01"}, url=f"{URL}?force=true")
     cloud.sync()
     entries = SMALLER_SETS[change]
     replies = [put(api, *entries, url=f"{URL}?dry_run=true"), put(api, *entries), put(api, *entries), api.get(URL)]
@@ -377,7 +398,7 @@ def test_set_is_shadowed_if_another_owner_leaves_a_rule_without_a_node(cloud: Cl
     put(api, PORT, PORT | {"role": None, "node": 2, "value": 9}, WORKERS)
     cloud.sync()
     assert read_state(api) == "synced"
-    cloud.env.overrides.set("workers", 5, all_nodes=True, duration="8h")
+    cloud.env.overrides.set("workers", 5, all_nodes=True, duration="8h", force=True)
     cloud.sync()
     assert read_state(api) == "shadowed"
 
@@ -402,26 +423,14 @@ def test_secrets_are_masked_and_marked_in_every_response(cloud: Cloud, api: Admi
     assert "masked" not in put(api, PORT).json
 
 
-@pytest.mark.parametrize(
-    ("value", "kinds"),
-    [
-        ({"port": 8}, ["dropped"]),
-        ({"port": 8, "db_password": "old"}, ["frozen"]),
-        ({"port": 8, "db_password": "x"}, []),
-    ],
-)
-def test_mapping_that_drops_or_freezes_fuels_values_gets_a_warning(
-    cloud: Cloud, api: AdminEndpoint, tmp_path: Path, value: dict[str, Any], kinds: list[str]
+@pytest.mark.parametrize(("replace", "expected"), [(False, {"port": 8, "db_password": "new"}), (True, {"port": 8})])
+def test_mapping_merges_unless_it_says_replace(
+    cloud: Cloud, api: AdminEndpoint, replace: bool, expected: dict[str, Any]
 ) -> None:
-    """A tool that is told to use a rule may send the body of its raw write."""
-    entry = {"key": "nova", "value": value, "role": "compute"}
-    (file := tmp_path / "overrides.yaml").write_text(json.dumps({"version": 1, "name": "git", "overrides": [entry]}))
-    printed = cloud.cli("override", "apply", file, "--dry-run").out
-    warnings = put(api, entry).json["warnings"]
-    warnings = [warning for warning in warnings if warning["kind"] != "globals-input"]
-    assert [(warning["kind"], warning["nodes"]) for warning in warnings] == [(kind, ["2"]) for kind in kinds]
-    assert all("nova.db_password" in warning["message"] and warning["message"] in printed for warning in warnings)
-    assert "A rule avoids this" not in printed
+    assert put(api, {"key": "nova", "value": {"port": 8}, "role": "compute", "replace": replace}).status == 200
+    cloud.rewrite(2, nova={"db_password": "new", "port": 1})
+    cloud.sync()
+    assert cloud.read(2)["nova"] == expected
 
 
 def test_response_says_that_a_service_option_is_unchecked(api: AdminEndpoint) -> None:
@@ -467,10 +476,64 @@ def test_interrupted_write_is_no_success_and_repeating_it_completes_it(
     cloud: Cloud, api: AdminEndpoint, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr(OverrideEditor, "render_nodes", lambda *_: (UnavailableError("down"),))
+        patch.setattr(OverrideEditor, "_render_nodes", lambda *_: (UnavailableError("down"),))
         assert put(api, PORT).status == 503
     assert (put(api, PORT).status, cloud.read_effective(2)["nova"]["port"]) == (200, 8)
     assert (read_rules(cloud).revision, len(list_audit_entries(api))) == (1, 1)
+
+
+def restart_service(cloud: Cloud, _api: AdminEndpoint) -> None:
+    start_finishing_changes(cloud.env.session, cloud.env.session.open_client)
+    for thread in threading.enumerate():
+        if thread.name == "finish-changes":
+            thread.join()
+
+
+def repeat_deletion(_cloud: Cloud, api: AdminEndpoint) -> None:
+    assert api("DELETE", URL).status == 200
+
+
+FINISHERS = {
+    "repeated request": repeat_deletion,
+    "service start": restart_service,
+    "other write": lambda cloud, _: cloud.env.overrides.set("nova.port", 3, node=2),
+    "raw write": lambda cloud, _: cloud.call_api("PUT", 2, "overrides", {"extra": 1}),
+    "sync": lambda cloud, _: cloud.sync(),
+}
+
+
+@pytest.mark.parametrize("point", ["rules-written", "render-written"])
+@pytest.mark.parametrize("finisher", FINISHERS)
+def test_killed_deletion_is_finished_by_whatever_comes_next(
+    cloud: Cloud, api: AdminEndpoint, monkeypatch: pytest.MonkeyPatch, finisher: str, point: str
+) -> None:
+    def kill(name: str) -> None:
+        if name == point:
+            raise KeyboardInterrupt
+
+    original = [cloud.read_effective(node_id)["workers"] for node_id in (1, 2)]
+    put(api, WORKERS)
+    cloud.sync()
+    with monkeypatch.context() as patch:
+        patch.setattr(failpoints, "hit", kill)
+        with pytest.raises(KeyboardInterrupt):
+            api("DELETE", URL)
+    assert cloud.cli("status", "--format", "json").json["environments"][0]["status"] != "ACTIVE"
+    FINISHERS[finisher](cloud, api)
+    assert [cloud.read_effective(node_id)["workers"] for node_id in (1, 2)] == original
+    assert (read_rules(cloud).unfinished, api("DELETE", URL).status) == ((), 404)
+
+
+def test_large_set_does_not_fill_its_own_history(
+    cloud: Cloud, api: AdminEndpoint, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("configdb_sync.core.overrides.model.rule_set.MAX_HISTORY_BYTES", 50_000)
+    entries = [{"key": f"key{number}", "value": "x" * 1000, "node": 1, "new_key": True} for number in range(10)]
+    for year in range(2090, 2098):
+        assert put(api, *(entry | {"until": f"{year}-01-01"} for entry in entries)).status == 200
+    assert sum(change.size for change in read_rules(cloud).history) <= 50_000
+    revisions = [entry.change.revision for entry in cloud.env.history.list(key="key0").entries]
+    assert revisions == list(range(8, 0, -1))
 
 
 def test_tenant_api_refuses_overrides(cloud: Cloud, api: AdminEndpoint) -> None:

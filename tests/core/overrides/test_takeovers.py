@@ -81,7 +81,7 @@ def test_only_the_changed_rule_of_a_file_is_listed(cloud: Cloud, exported: Path)
 
 @pytest.mark.slow
 def test_setting_the_value_of_a_file_only_takes_the_rule_back(cloud: Cloud, exported: Path) -> None:
-    cloud.env.overrides.apply(exported)
+    cloud.env.overrides.apply(exported, force=True)
     output = cloud.cli("override", "set", "workers=7200", "--all", "--reason", "ticket").out
     assert output.startswith("Unchanged: workers = 7200 for all nodes\n  taken over from the file or rule set cloud\n")
 
@@ -103,12 +103,12 @@ def test_node_page_never_shows_a_change_between_equal_values(cloud: Cloud) -> No
 
 def test_takeover_keeps_the_author_and_the_time(cloud: Cloud, exported: Path) -> None:
     before = [rule.provenance for rule in read_rule_set(cloud).rules]
-    cloud.env.overrides.apply(exported)
+    cloud.env.overrides.apply(exported, force=True)
     assert [rule.provenance for rule in read_rule_set(cloud).rules] == before
 
 
 def test_earlier_changes_can_be_undone_after_a_takeover(cloud: Cloud, exported: Path) -> None:
-    cloud.env.overrides.apply(exported)
+    cloud.env.overrides.apply(exported, force=True)
     (note,) = cloud.env.history.undo(1).notes
     assert "the file cloud declares the rule on workers" in note
     assert list_rules(cloud) == {"port": (9, "cloud")}
@@ -118,15 +118,15 @@ def test_earlier_changes_can_be_undone_after_a_takeover(cloud: Cloud, exported: 
 def test_conflict_names_the_change_and_not_a_later_takeover(cloud: Cloud, exported: Path) -> None:
     cloud.env.overrides.set("workers", 8, all_nodes=True, reason="ticket")
     exported.write_text(exported.read_text().replace("7200", "8"))
-    cloud.env.overrides.apply(exported)
+    cloud.env.overrides.apply(exported, force=True)
     with pytest.raises(UndoConflictError, match="by change 3 "):
         cloud.env.history.undo(1)
 
 
 @pytest.mark.slow
 def test_undo_of_a_takeover_hands_back_the_rules_that_have_not_changed_since(cloud: Cloud, exported: Path) -> None:
-    cloud.env.overrides.apply(exported)
-    cloud.env.overrides.set("workers", 8, all_nodes=True)
+    cloud.env.overrides.apply(exported, force=True)
+    cloud.env.overrides.set("workers", 8, all_nodes=True, force=True)
     cloud.env.history.undo(3)
     assert list_rules(cloud) == {"workers": (8, None), "port": (9, None)}
     with pytest.raises(UndoConflictError):
@@ -134,12 +134,12 @@ def test_undo_of_a_takeover_hands_back_the_rules_that_have_not_changed_since(clo
 
 
 def test_undo_of_a_takeover_calls_no_rule_blocked(cloud: Cloud, exported: Path) -> None:
-    cloud.env.overrides.apply(exported)
+    cloud.env.overrides.apply(exported, force=True)
     assert "Unchanged: workers" in cloud.cli("history", "undo", "last").out
 
 
 def test_way_back_names_the_change_that_has_set_the_value(cloud: Cloud, exported: Path) -> None:
-    cloud.env.overrides.apply(exported)
+    cloud.env.overrides.apply(exported, force=True)
     keys = [(cloud.env.nodes.list()[0], ("workers",))]
     causes = find_causes(read_rule_set(cloud).history, keys, cloud.clock.now() + timedelta(minutes=1))
     assert [change.revision for change in causes] == [1]

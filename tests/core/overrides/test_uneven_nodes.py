@@ -26,5 +26,5 @@ def test_unsynced_file_with_a_low_priority_affects_merging_lookups(cloud: Cloud,
     )
     cloud.write(1, "defaults", {"nova": {"port": [1]}})
     cloud.sync()
-    cloud.env.overrides.set("nova.port", value, node="1", change_type=True)
+    cloud.env.overrides.set("nova.port", value, node="1", change_type=True, replace=True)
     assert ("may be shadowed: Hiera reads defaults.yaml" in str(cloud.sync())) is is_affected

@@ -201,7 +201,10 @@ class Master:
         """Sync for the first time, then set raw overrides and sync them."""
         self.sync()
         self.set_overrides(data_source, overrides)
-        return self.sync()
+        report = self.sync()
+        # A test of an override that was never adopted would prove nothing.
+        assert [item for node in report.nodes for item in node.plan.warnings if "is invalid" in item.message] == []
+        return report
 
     def sync_with(self, step: str, action: Callable[[], object], **options: Any) -> Report:
         """Sync, and call ``action`` when the run first reaches the failpoint ``step``."""

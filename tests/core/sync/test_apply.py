@@ -42,7 +42,9 @@ def test_stale_etags_do_not_take_an_override_out_of_a_file(pending: Master, monk
     stale_etags = {levels: pending.client.get_etags(ENV, levels) for levels in ((), (("nodes", "1"),))}
     pending.set_overrides("globals", {"use_syslog": False})
     monkeypatch.setattr(pending.client, "get_etags", lambda _environment, levels: stale_etags[levels])
-    assert list_errors(pending.sync()) == [UnexpectedResponseError]
+    rules = pending.storage.read_rules().rules
+    pending.sync()
+    assert pending.storage.read_rules().rules == rules
     assert pending.read("globals")["use_syslog"] is False
 
 

@@ -235,8 +235,11 @@ def test_plugins_copy_of_an_override_does_not_become_its_own_value(
 class TestOverridesOfWhichOnlyTheMarkerIsLeft:
     @pytest.fixture(autouse=True)
     def _lose_everything(self, master: Master) -> None:
-        master.sync_override("astute", {"debug": "verbose"})
+        master.sync()
+        master.set_rules(build_rule("debug", "verbose"))
+        master.sync()
         master.lose_records()
+        master.set_rules()
         master.set_overrides("astute", {})
         master.client.put_values(*master.locate("astute"), {})
 

@@ -1,6 +1,7 @@
 """Whatever happens to the records, an override is never uploaded, and the node's own value is never lost."""
 
 from collections.abc import Callable
+from dataclasses import replace
 
 import pytest
 
@@ -100,15 +101,16 @@ def test_deployment_after_a_loss_gets_fuels_values_and_the_overrides(
 def test_changed_override_replaces_the_one_whose_record_is_lost(
     master: Master, damage: Callable[[Master], None]
 ) -> None:
+    master.rewrite("astute", debug="own")
     master.sync_override("astute", {"debug": "first"})
     damage(master)
     master.set_overrides("astute", {"debug": "second"})
     for accept in (Accept.NODE, Accept.NEITHER, Accept.NODE):  # That may be the answer to a question about another key.
         assert master.sync(accept=accept).problems == ()
-        assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == ("second", False)
+        assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == ("second", "own")
     master.set_overrides("astute", {})
     assert master.sync().problems == ()
-    assert master.read("astute")["debug"] is False
+    assert master.read("astute")["debug"] == "own"
 
 
 @pytest.mark.parametrize("comment", ["", "# Ask the storage team first.\n"])
@@ -127,16 +129,14 @@ def test_file_that_was_created_for_an_override_goes_with_it_unless_edited(master
 def test_value_is_masked_only_if_its_rule_is_lost_too(master: Master, *, is_rule_known: bool) -> None:
     master.rewrite("astute", region="CANARY-own")
     master.sync()
-    if is_rule_known:
-        master.set_rules(build_rule("region", "CANARY-ours"))
-    else:
-        master.set_overrides("astute", {"region": "CANARY-ours"})
+    master.set_rules(build_rule("region", "CANARY-ours"))
     master.sync()
     master.lose_records()
-    if is_rule_known:
-        master.set_rules()
-    else:
-        master.set_overrides("astute", {})
+    master.set_rules()
+    if not is_rule_known:
+        storage = master.storage
+        forgetful = replace(storage.read_rules(), history=())
+        assert storage.write_rules(forgetful, *storage.read_rules_document(), has_history_entry=False)
     assert ("CANARY" in str(master.build_run(accept=Accept.CONFIGDB).plan())) is is_rule_known
 
 
@@ -157,11 +157,12 @@ def test_backup_does_not_bring_back_a_value_that_fuel_has_since_replaced_below_a
 
 
 def test_value_that_an_override_had_after_a_backup_does_not_become_the_nodes_own(master: Master) -> None:
+    master.rewrite("astute", debug="own")
     master.sync_override("astute", {"debug": "backed up"})
     mark_records_restored(master.database)
     master.edit("astute", "backed up", "newer")
     assert master.sync(accept=Accept.NODE).problems == ()
-    assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == ("backed up", False)
+    assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == ("backed up", "own")
 
 
 def test_marked_file_that_is_newer_than_a_backup_is_not_taken_for_a_copy_of_a_base_file(master: Master) -> None:

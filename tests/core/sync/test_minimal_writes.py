@@ -40,12 +40,14 @@ def test_each_line_is_restored_beside_the_edit_of_another_tool(master: Master) -
 
 @pytest.mark.parametrize("key", ["use_syslog", "added"])
 def test_override_does_not_remain_above_an_appended_line(master: Master, key: str) -> None:
-    master.sync_override("globals", {key: "ours"})
+    master.sync()
+    master.set_rules(build_rule(key, "ours", data_source="globals"))
+    master.sync()
     path = master.get_path("globals")
     path.write_text(f"{path.read_text()}{key}: true\n")
     master.sync()
     assert master.read("globals")[key] == "ours"
-    master.set_overrides("globals", {})
+    master.set_rules()
     master.sync()
     assert "ours" not in path.read_text()
 

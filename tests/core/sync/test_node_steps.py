@@ -8,6 +8,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.errors import UnreadableDocumentError
 from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
 from configdb_sync.core.overrides.model.rules import Scope
+from configdb_sync.core.overrides.report.warnings import WarningKind
 from configdb_sync.core.sync.decide.unsafe_changes import find_excessive_loss
 from configdb_sync.core.sync.options import Accept, ChangeHandling
 from configdb_sync.core.sync.read.fingerprint import compute_files_digest
@@ -182,8 +183,11 @@ class TestIdentity:
     def test_override_of_the_identity_is_not_written(
         self, master: Master, data_source: str, overrides: dict[str, Any]
     ) -> None:
-        report = master.sync_override(data_source, overrides)
-        assert (list_errors(report), report.writes) == ([NodeFileError], 0)
+        master.sync()
+        master.set_overrides(data_source, overrides)
+        report = master.sync()
+        assert (list_errors(report), report.writes) == ([], 0)
+        assert [warning.kind for warning in report.nodes[0].plan.warnings] == [WarningKind.BLOCKED]
 
     def test_file_of_another_fuel_release_is_not_created(self, master: Master) -> None:
         master.get_path("node").write_text(BARE_ASTUTE)
@@ -208,6 +212,7 @@ class TestLostData:
     def test_overrides_stay_in_the_files_if_configdb_has_lost_the_node(self, master: Master) -> None:
         master.sync_override("globals", {"use_syslog": False})
         master.set_overrides("globals", {})
+        master.set_rules()
         for data_source in ("astute", "globals", "bookkeeping"):
             master.client.put_values(*master.locate(data_source), {})
         master.set_overrides("bookkeeping", {})
@@ -324,14 +329,14 @@ class TestFingerprints:
 
     def test_override_that_a_stale_response_has_hidden_is_written_later(self, master: Master) -> None:
         master.sync_override("globals", {"use_syslog": False})
-        master.set_overrides("globals", {"use_syslog": "new"})
+        master.set_overrides("globals", {"use_syslog": False, "added": "new"})
         path = master.format_url_path("globals", "overrides")
         stale_response = HttpResponse(200, {"content-type": "application/json"}, b'{"use_syslog": false}')
         master.cli.interceptor = lambda request: stale_response if request.path.endswith(path) else None
         assert master.sync().writes == 0
         master.cli.interceptor = None
         master.sync()
-        assert master.read("globals")["use_syslog"] == "new"
+        assert master.read("globals")["added"] == "new"
 
     def test_hiera_yaml_is_part_of_the_fingerprint(self) -> None:
         snapshots = [NodeSnapshot("1", {}, {}, hiera_yaml=text) for text in (b"old", b"new")]

@@ -8,11 +8,11 @@ from tests.core.sync.master import Master
 DEBUG_ONLY_IN_GLOBALS = build_data({"astute": {"debug": False}, "globals": {"debug": True}})
 
 
-def test_new_password_that_a_raw_override_holds_back_is_noted(master: Master) -> None:
+def test_new_password_reaches_a_node_whose_raw_override_copied_the_old_one(master: Master) -> None:
     master.sync_override("astute", {"nova": master.read("astute")["nova"] | {"workers": 8}})
     master.edit("astute", "CANARY-old", "CANARY-new")
     master.sync()
-    assert [entry.key for entry in master.read_ledger().held_back] == [("nova", "db_password")]
+    assert master.read("astute")["nova"].items() >= {"db_password": "CANARY-new", "workers": 8}.items()
 
 
 def test_override_that_fuel_has_copied_to_globals_is_noted() -> None:

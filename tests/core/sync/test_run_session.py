@@ -203,6 +203,7 @@ def test_end_of_an_override_that_the_tracker_never_saw_is_tracked(master: Master
     master.set_overrides("astute", {})
     if is_only_in_file:
         master.lose_records()
+        master.set_rules()
         master.set_overrides("bookkeeping", {})
     tracker = master.run_fields["tracker"] = Tracker()
     master.sync(accept=Accept.CONFIGDB)

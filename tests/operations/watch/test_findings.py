@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.overrides.render.node_data import RawAddress
 from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.sync.diff import LeafChange
@@ -32,6 +31,7 @@ from configdb_sync.operations.findings.detection import (
 from configdb_sync.operations.findings.lifecycle import build_recheck_filter
 from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.findings.overrides import OverrideFindings
+from tests.core.overrides.builders import build_raw_rule
 
 NOW = datetime(2026, 11, 30, 12, tzinfo=UTC)
 MAX_RUN_AGE = timedelta(days=30)
@@ -126,18 +126,18 @@ def test_node_problems_and_withheld_changes_are_separate_findings() -> None:
 
 
 def test_skipped_node_neither_hides_nor_resolves_override_findings() -> None:
-    raw = [RawAddress("globals", (), "a")]
+    rules = [build_raw_rule("globals", "a", 1)]
     warnings = (
-        OverrideWarning(WarningKind.SHADOWED, ("a",), "shadowed", (), "globals"),
+        OverrideWarning(WarningKind.SHADOWED, ("a",), "shadowed", rules[0].scope, "globals"),
         OverrideWarning(WarningKind.GLOBALS_STALE, ("b",), "stale"),
         OverrideWarning(WarningKind.GLOBALS_INPUT, ("c",), "part of the drift"),
     )
     findings = OverrideFindings(
-        build_plan(NodePlan("1", warnings=warnings), NodePlan("2", is_skipped=True)), raw=raw
+        build_plan(NodePlan("1", warnings=warnings), NodePlan("2", is_skipped=True)), rules=rules
     ).collect()
     assert [finding.kind for finding in findings] == [FindingKind.OVERRIDE_WITHOUT_EFFECT, FindingKind.GLOBALS_STALE]
-    assert all(map(OverrideFindings(build_plan(NodePlan("1", is_skipped=True)), raw=raw).must_stay_open, findings))
-    assert not any(map(OverrideFindings(build_plan(NodePlan("1")), raw=raw).must_stay_open, findings))
+    assert all(map(OverrideFindings(build_plan(NodePlan("1", is_skipped=True)), rules=rules).must_stay_open, findings))
+    assert not any(map(OverrideFindings(build_plan(NodePlan("1")), rules=rules).must_stay_open, findings))
 
 
 def build_run(outcome: str, days_ago: float = 1) -> StoredRun:

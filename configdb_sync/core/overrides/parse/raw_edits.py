@@ -215,8 +215,9 @@ def _build_not_overridden_error(
             hint="remove the rule, for example with `configdb-sync override unset KEY --node NODE`",
         )
     names = format_names(dict.fromkeys(format_key(path) for paths in overridden.values() for path in paths))
+    levels = format_names(dict.fromkeys(address.level_text for address in overridden))
     return edits.NotOverriddenError(
-        f"{format_key(key) or 'the data source'} has no raw override at that level",
+        f"{format_key(key) or next(iter(overridden)).data_source} has no raw override at {levels}",
         hint=f"overridden keys: {names}" if names else edits.LIST_OVERRIDES_HINT,
     )
 

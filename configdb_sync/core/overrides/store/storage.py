@@ -525,8 +525,8 @@ class OverrideStorage:
         ledger = self.read_ledger(levels) if needs_ledger else None
         for source, document in stored.items():
             edits = find_outside_edits(rule_set, levels, source, document, ledger)
-            if edits and ledger:
-                # Another master may have replaced a rendered block between the two reads.
+            if edits:
+                # The ETags may have been stale, or another master may have replaced a rendered block in the meantime.
                 again = self.client.get_overrides(self.environment_id, levels, self.definitions[source])
                 edits = {key: block for key, block in edits.items() if is_json_equal(block, again.get(key, ABSENT))}
             yield RawDocument(scope, source, rule_set.get_sent_document(levels, source), edits)

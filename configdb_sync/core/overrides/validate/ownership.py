@@ -12,7 +12,7 @@ from enum import Enum, auto
 from itertools import product
 
 from configdb_sync.basics.common.wording import format_names
-from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.overrides.model.raw_documents import build_mapping
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.errors import SettingsError
@@ -65,11 +65,8 @@ def resolve_ownership(
             continue
         for other in others:
             # An overlap that was once forced does not need force again.
-            if (
-                other.id not in rules_by_id
-                or other.id == rule.id
-                or (_overlaps(rule, other) and not (old and _overlaps(old, other)))
-            ):
+            is_covered = _find_overlaps(other, rule) - (_find_overlaps(other, old) if old else set())
+            if is_covered or other.id == rule.id or other.id not in rules_by_id:
                 conflicts.append(f"{other} (set by {describe_manager(other)})")
                 if rules_by_id.get(other.id) == other:
                     del rules_by_id[other.id]
@@ -82,11 +79,10 @@ def resolve_ownership(
     return list(rules_by_id.values())
 
 
-def _overlaps(first: Rule, second: Rule) -> bool:
-    return any(
-        is_overlapping(one.key, other.key) or _deletes_option_of(one, other) or _deletes_option_of(other, one)
-        for one, other in product(first.leaves, second.leaves)
-    )
+def _find_overlaps(rule: Rule, other: Rule) -> set[Rule]:
+    """Return the leaves of ``rule`` that cover a part of the other rule, or are covered by it."""
+    pairs = product(rule.leaves, other.leaves)
+    return {leaf for leaf, other_leaf in pairs if _covers(leaf, other_leaf) or _covers(other_leaf, leaf)}
 
 
 def _give_way(rule: Rule, winner: Rule) -> list[Rule]:
@@ -94,7 +90,7 @@ def _give_way(rule: Rule, winner: Rule) -> list[Rule]:
 
     A rule that loses anyway stays if the winner is temporary, or sets only a part of its value.
     """
-    losing = [leaf for leaf in rule.leaves if _overlaps(leaf, winner)]
+    losing = _find_overlaps(rule, winner)
     if rule.precedence < winner.precedence and (
         winner.expires_at or all(len(leaf.key) < len(winner.key) for leaf in losing)
     ):
@@ -103,7 +99,10 @@ def _give_way(rule: Rule, winner: Rule) -> list[Rule]:
     return [replace(rule, value=get_value(build_mapping(rest), rule.key))] if rest else []
 
 
-def _deletes_option_of(rule: Rule, other: Rule) -> bool:
-    """Return whether a rule sets ``ensure: absent`` for a service option to which the other rule gives a value."""
+def _covers(leaf: Rule, other: Rule) -> bool:
+    """Return whether a leaf replaces the other leaf's key, or deletes the service option to which it gives a value."""
     options = (path[:-1] for path in other.option_parameters if path[-1] == "value")
-    return any(rule.option_parameters.get((*option, "ensure")) == "absent" for option in options)
+    if any(leaf.option_parameters.get((*option, "ensure")) == "absent" for option in options):
+        return True
+    # An empty mapping that merges leaves the keys inside it alone.
+    return is_prefix(leaf.key, other.key) and not (leaf.parent and leaf.value == {})

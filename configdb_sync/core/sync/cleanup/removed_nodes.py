@@ -5,7 +5,7 @@ mistaken for base values. The sync records of files with overrides are therefore
 values of the overridden keys. Levels above the node, and other environments, are never modified.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -191,7 +191,7 @@ class RemovedNodeCleaner:
         # Removing the rules has changed the documents of the affected nodes, so read them again.
         for index, removed in enumerate(nodes):
             if removed.rules:
-                nodes[index] = self._collect_node_data(removed.node, NO_RULES)
+                nodes[index] = self._collect_node_data(removed.node, NO_RULES, removed.documents)
 
         errors = [error for removed in nodes for error in self._remove_node(removed)]
         failed_ids = {error.node for error in errors}
@@ -296,20 +296,25 @@ class RemovedNodeCleaner:
             occupied_values |= values
         return occupied_values
 
-    def _collect_node_data(self, node: Node, rule_set: RuleSet) -> RemovedNode:
-        """Collect the documents, rules and records that are stored for a removed node."""
+    def _collect_node_data(self, node: Node, rule_set: RuleSet, earlier: Iterable[StaleDocument] = ()) -> RemovedNode:
+        """Collect the documents, rules and records that are stored for a removed node.
+
+        The keys that the ``earlier`` documents retain stay retained, even if their overrides have been removed since.
+        """
         all_sources = sorted(self._records.get(node.id, ()))
         sources = tuple(source for source in all_sources if self._existing.source in {None, source})
         raw_rules = rule_set.list_raw_rules(node.levels) if node.levels else ()
         return RemovedNode(
             node,
-            tuple(self._find_stale_documents(node, sources)),
+            tuple(self._find_stale_documents(node, sources, {old.data_source: old.retained_keys for old in earlier})),
             (*(rule for rule in rule_set.rules if rule.scope == Scope("node", node.id)), *raw_rules),
             sources,
             tuple(source for source in all_sources if source not in sources),
         )
 
-    def _find_stale_documents(self, node: Node, sources: Collection[str]) -> Iterator[StaleDocument]:
+    def _find_stale_documents(
+        self, node: Node, sources: Collection[str], retained: Mapping[str, Iterable[str]]
+    ) -> Iterator[StaleDocument]:
         """Yield each data source in which a removed node still has values, overrides or a record."""
         cache = DocumentCache(self._client, self._environment_id)
         etags = self._client.get_etags(self._environment_id, node.levels) if node.levels else None
@@ -329,7 +334,7 @@ class RemovedNodeCleaner:
         for data_source in sorted(data_sources):
             values, overrides = read_documents(data_source)
             records = [by_name[data_source] for by_name in local_records.values() if data_source in by_name]
-            retained_keys = _find_overridable_keys(records, values, overrides)
+            retained_keys = _find_overridable_keys(records, values, overrides).union(retained.get(data_source, ()))
             # Always remove the uid, so that the retained keys are no longer recognized as a node.
             retained_keys.discard("uid")
             removable_keys = values.keys() - retained_keys
