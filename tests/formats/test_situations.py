@@ -97,11 +97,11 @@ def test_commands_read_the_state_and_the_first_sync_does_what_the_release_would_
         ("0.1.5/rule-drops-keys", {"db_password": "newest", "port": 1}),
     ],
 )
-def test_upgrade_and_doctor_name_the_command_that_lets_fuels_value_through(fuel, situation, nova):
+def test_upgrade_and_doctor_name_the_command_that_lets_fuels_value_through(fuel, situation, nova, caplog):
     cli, pattern = fuel.cloud.cli, r"run `configdb-sync ((?:config rm-override|override unset)[^`]*)`"
-    doctor, upgrade = (" ".join(f"{result.out} {result.err}".split()) for result in (cli("doctor"), cli("sync")))
-    commands = re.findall(pattern, doctor)
-    assert commands == re.findall(pattern, upgrade) != []
+    commands = re.findall(pattern, " ".join(cli("doctor").out.split()))
+    cli("sync")
+    assert commands == re.findall(pattern, caplog.text) != []
     for command in commands:
         assert cli(*shlex.split(command)).code == ExitCode.OK
     fuel.cloud.rewrite(2, nova={"db_password": "newest", "port": 1})

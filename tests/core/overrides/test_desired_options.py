@@ -58,7 +58,7 @@ def test_value_comes_with_ensure_present(key: str, value: Any) -> None:
     rule = build_rule(key, value)
     rendering = render_rules(build_data({"astute": build_document(ensure="absent")}), [rule])
     assert rendering.effective["override/node"] == build_document(value=4, ensure="present")
-    assert (list(rendering.targets), list_texts(rendering)) == ([rule.key], [("4",)])
+    assert (list(rendering.targets), list_texts(rendering)) == ([leaf.key for leaf in rule.leaves], [("4",)])
 
 
 def test_other_resources_and_parameters_imply_nothing() -> None:
@@ -82,7 +82,7 @@ def test_value_beats_a_removal_only_if_it_outranks_it(
 ) -> None:
     rules = [build_rule(OPTION, 4, **value_fields), build_rule(*removal, **removal_fields)]
     rendering = render_rules(build_data({}), rules)
-    winner, loser = (compute_state(rendering, rule) for rule in (rules if texts else reversed(rules)))
+    winner, loser = (compute_state(rendering, *rule.leaves) for rule in (rules if texts else reversed(rules)))
     assert list_texts(rendering) == [texts]
     assert (winner.state, loser.state, loser.is_problem) == (State.PENDING, State.SHADOWED, is_problem)
 

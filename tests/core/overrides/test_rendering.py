@@ -38,11 +38,11 @@ def list_states(data: NodeData, *rules: Rule) -> list[str]:
 
 def test_rule_with_the_highest_precedence_wins_regardless_of_input_order() -> None:
     rules_by_precedence = [
-        build_rule("nova", NOVA | {"port": 2}, expires_at=LATER),
+        build_rule("nova", NOVA | {"port": 2}, expires_at=LATER, replace=True),
         build_rule("nova.port", 3),
         build_rule("nova.port", 4, expires_at=LATER),
         build_rule("nova.port", 5, CONTROLLER),
-        build_rule("nova", {"port": 6}, NODE_1),
+        build_rule("nova", {"port": 6}, NODE_1, replace=True),
     ]
     for count, expected_port in enumerate((2, 3, 4, 5, 6), 1):
         *losers, winner = rules_by_precedence[:count]

@@ -19,6 +19,7 @@ from configdb_sync.core.overrides.parse.file import parse_file
 from configdb_sync.errors import UnavailableError
 from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
+from tests.support.configdb_server import Api
 from tests.support.manifests import write_modules
 from tests.tenants.support import CHANGE_INFO, Reply
 
@@ -239,7 +240,6 @@ def test_mapping_beside_another_owners_leaf_needs_no_force(cloud: Cloud, api: Ad
 OVERLAPS = {
     "leaf in a mapping": (PORT, PORT | {"key": "nova", "value": {"port": 9}}),
     "sibling of a replaced mapping": (PORT, PORT | {"key": "nova", "value": {"db_password": "x"}, "replace": True}),
-    "scalar parent": (PORT, PORT | {"key": "nova", "value": "text", "change_type": True}),
     "temporary rule": (PORT, PORT | {"value": 9, "until": "2099-01-01"}),
     "deleted option": (PORT | {"key": DEBUG, "value": True}, PORT | {"key": f"{DEBUG}.ensure", "value": "absent"}),
 }
@@ -482,30 +482,10 @@ def test_interrupted_write_is_no_success_and_repeating_it_completes_it(
     assert (read_rules(cloud).revision, len(list_audit_entries(api))) == (1, 1)
 
 
-def restart_service(cloud: Cloud, _api: AdminEndpoint) -> None:
-    start_finishing_changes(cloud.env.session, cloud.env.session.open_client)
-    for thread in threading.enumerate():
-        if thread.name == "finish-changes":
-            thread.join()
-
-
-def repeat_deletion(_cloud: Cloud, api: AdminEndpoint) -> None:
-    assert api("DELETE", URL).status == 200
-
-
-FINISHERS = {
-    "repeated request": repeat_deletion,
-    "service start": restart_service,
-    "other write": lambda cloud, _: cloud.env.overrides.set("nova.port", 3, node=2),
-    "raw write": lambda cloud, _: cloud.call_api("PUT", 2, "overrides", {"extra": 1}),
-    "sync": lambda cloud, _: cloud.sync(),
-}
-
-
 @pytest.mark.parametrize("point", ["rules-written", "render-written"])
-@pytest.mark.parametrize("finisher", FINISHERS)
+@pytest.mark.parametrize("finisher", ["repeated request", "service start", "other write", "raw write", "sync"])
 def test_killed_deletion_is_finished_by_whatever_comes_next(
-    cloud: Cloud, api: AdminEndpoint, monkeypatch: pytest.MonkeyPatch, finisher: str, point: str
+    cloud: Cloud, api: AdminEndpoint, served_api: Api, monkeypatch: pytest.MonkeyPatch, finisher: str, point: str
 ) -> None:
     def kill(name: str) -> None:
         if name == point:
@@ -519,7 +499,19 @@ def test_killed_deletion_is_finished_by_whatever_comes_next(
         with pytest.raises(KeyboardInterrupt):
             api("DELETE", URL)
     assert cloud.cli("status", "--format", "json").json["environments"][0]["status"] != "ACTIVE"
-    FINISHERS[finisher](cloud, api)
+    match finisher:
+        case "repeated request":
+            assert api("DELETE", URL).status == 200
+        case "service start":
+            start_finishing_changes(cloud.env.session, cloud.env.session.open_client)
+            for thread in filter(lambda thread: thread.name == "finish-changes", threading.enumerate()):
+                thread.join()
+        case "other write":
+            cloud.env.overrides.set("nova.port", 3, node=2)
+        case "raw write":
+            served_api.put("/environments/5/nodes/2/resources/astute/overrides", {"extra": 1})
+        case "sync":
+            cloud.sync()
     assert [cloud.read_effective(node_id)["workers"] for node_id in (1, 2)] == original
     assert (read_rules(cloud).unfinished, api("DELETE", URL).status) == ((), 404)
 

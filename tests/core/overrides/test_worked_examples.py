@@ -30,7 +30,10 @@ def test_choice_of_data_sources() -> None:
 
 def test_shadow_of_a_later_rule() -> None:
     data = build_data({"astute": {"a": {"x": 0, "y": 0}}})
-    for rule, state in (build_rule("a.x", 1), State.SHADOWED), (build_rule("a", {"x": 1, "y": 2}), State.PENDING):
+    for rule, state in (
+        (build_rule("a.x", 1), State.SHADOWED),
+        (build_rule("a", {"x": 1, "y": 2}, replace=True), State.PENDING),
+    ):
         assert compute_state(render_rules(data, [rule, build_rule("a.x", 3, NODE_1)]), rule).state is state
 
 

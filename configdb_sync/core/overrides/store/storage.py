@@ -465,7 +465,9 @@ class OverrideStorage:
 
     def read_sample_documents(self, inventory: Inventory, scope: Scope) -> Iterator[Document]:
         """Yield the values of one node per combination of roles in the scope, for finding similar keys."""
-        one_per_role_set = {node.roles: node for node in inventory.nodes if scope.matches(node)}
+        # A node that is added later will resemble the others.
+        nodes = list(filter(scope.matches, inventory.nodes)) or inventory.nodes
+        one_per_role_set = {node.roles: node for node in nodes}
         for data in self.read_nodes(one_per_role_set.values(), LayerBuilder(inventory.data_sources)):
             yield from data.values.values()
 
