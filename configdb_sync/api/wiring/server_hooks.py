@@ -24,6 +24,7 @@ from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEd
 from configdb_sync.core.overrides.plan.preview import find_status_warnings
 from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.report.warnings import format_warnings
+from configdb_sync.core.overrides.validate.raw_blocks import describe_refusal
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, UnavailableError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
@@ -170,6 +171,4 @@ def _translate_errors() -> Iterator[None]:
     except UnknownNodeError as error:
         raise MissingObjectError(str(error)) from None
     except ConfigDBSyncError as error:
-        # ConfigDB's API has no such parameter.
-        message = str(error).replace("`change_type`", "`configdb-sync config override --change-type`")
-        raise DataConflictError(message) from None
+        raise DataConflictError(describe_refusal(error)) from None

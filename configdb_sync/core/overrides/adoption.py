@@ -22,7 +22,7 @@ from configdb_sync.core.overrides.model.rules import Rule, Target
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import render
 from configdb_sync.core.overrides.store.storage import OverrideStorage
-from configdb_sync.core.overrides.validate.raw_blocks import select_replaced_rules, validate_raw_block
+from configdb_sync.core.overrides.validate.raw_blocks import describe_refusal, select_replaced_rules, validate_raw_block
 from configdb_sync.core.overrides.validate.rules import Proposal
 from configdb_sync.errors import SettingsError
 
@@ -86,7 +86,7 @@ def plan_adoption(
                 try:
                     added += [] if block is ABSENT else [accept(document, key, block)]
                 except SettingsError as error:
-                    rejections[Target(document.scope, key, document.data_source)] = str(error)
+                    rejections[Target(document.scope, key, document.data_source)] = describe_refusal(error)
                     del edits[key]
             documents[index] = replace(document, edits=edits)
             removed |= select_replaced_rules(rule_set, document, edits)

@@ -254,8 +254,7 @@ class TestRawOverride:
         self.set_raw(fuel, value)
         assert list_values_after_scale_out(fuel) == [previous] * 3
 
-    def test_of_a_node_cannot_be_held_back_and_says_so(self, fuel: FuelCloud) -> None:
+    def test_of_a_node_is_held_like_a_rule(self, fuel: FuelCloud) -> None:
         fail_first_value(fuel)
-        result = self.set_raw(fuel, BAD, "--node", "3")
-        assert "Fuel can still apply it" in result.out + result.err
-        assert list(fuel.env.plan_rollout().left_out) == ["3"]
+        assert self.set_raw(fuel, BAD, "--node", "3").code == ExitCode.OK
+        assert list_values_after_scale_out(fuel) == [None] * 3

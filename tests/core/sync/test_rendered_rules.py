@@ -1,5 +1,7 @@
 """The run that sees Fuel change a value notes in the ledger what the overrides have made stale."""
 
+import pytest
+
 from configdb_sync.core.sync.decide.rendered_rules import add_copies_to_ledger
 from configdb_sync.infrastructure.store.records import OverriddenKey, Record
 from tests.core.overrides.builders import build_data, build_rule
@@ -13,6 +15,18 @@ def test_new_password_reaches_a_node_whose_raw_override_copied_the_old_one(maste
     master.edit("astute", "CANARY-old", "CANARY-new")
     master.sync()
     assert master.read("astute")["nova"].items() >= {"db_password": "CANARY-new", "workers": 8}.items()
+
+
+@pytest.mark.parametrize("last", [{}, {"debug": False}, {"debug": True}])
+def test_invalid_block_keeps_the_earlier_one_until_the_tool_writes_again(master: Master, last: dict[str, bool]) -> None:
+    master.sync_override("astute", {"debug": True})
+    master.set_overrides("astute", {"debug": "maybe"})
+    [warning] = master.sync().nodes[0].plan.warnings
+    assert ("config override --change-type" in warning.message, master.read("astute")["debug"]) == (True, True)
+    master.set_overrides("astute", last)
+    master.sync()
+    assert master.read("astute")["debug"] is last.get("debug", False)
+    assert len(master.storage.read_rules().rules) == len(last)
 
 
 def test_override_that_fuel_has_copied_to_globals_is_noted() -> None:

@@ -330,7 +330,12 @@ class OverrideStorage:
         levels, ledger = rendering.data.node.levels, rendering.data.ledger
         new_blocks = _digest_blocks({source: rendering.get_blocks_to_store(source) for source in sources})
         added_blocks = new_blocks - ledger.rendered
-        obsolete_blocks = {block for block in ledger.rendered - new_blocks if block.data_source in sources}
+        # A block that an invalid one has replaced stays listed, so that a sync notices if the tool deletes that too.
+        obsolete_blocks = {
+            block
+            for block in ledger.rendered - new_blocks
+            if block.data_source in sources and block.key not in rendering.data.foreign.get(block.data_source, ())
+        }
         if revision < ledger.revision and (added_blocks or obsolete_blocks):
             self._confirm_revision(revision)
         if added_blocks:

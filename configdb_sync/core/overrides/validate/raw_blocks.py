@@ -40,7 +40,7 @@ from configdb_sync.core.overrides.render.rendering import find_base_block, get_b
 from configdb_sync.core.overrides.validate.rules import Proposal, check_proposal, validate_and_convert_value
 from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_value
 from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 
 
 def select_replaced_rules(
@@ -96,6 +96,11 @@ def validate_raw_block(
         pinned |= iter_leaves(converted.value, rule.key)
     rule = replace(rule, value=build_mapping(pinned).get(rule.key[0], {}), replace=pinned == {rule.key: {}})
     return old if old and is_json_equal([old.sent, old.value], [rule.sent, rule.value]) else rule
+
+
+def describe_refusal(error: ConfigDBSyncError) -> str:
+    """Return an error's text for a client of ConfigDB's API, which has no parameter that allows another type."""
+    return str(error).replace("`change_type`", "`configdb-sync config override --change-type`")
 
 
 def _list_current_blocks(
