@@ -25,8 +25,7 @@ from configdb_sync.cli.main import main
 from configdb_sync.fuel.plugin.fuel_settings import Master
 from configdb_sync.fuel.plugin.units import Systemd
 from configdb_sync.operations.services import systemd
-from configdb_sync.tenant_service.service import TenantServiceOptions
-from configdb_sync.tenant_service.startup import _build_service
+from configdb_sync.tenant_service.service import TenantService, TenantServiceOptions
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.lab.certificates import create_master_certificate
 from tests.peers import keystone as peer
@@ -210,9 +209,8 @@ login: {{auth_url: "{nailgun.url}/keystone/v3", default_domain_name: fuel, usern
     run_services("apply")
     # The fake systemd starts nothing, so set up the sign-in as each worker does.
     service_session = session.open_service_session()
-    service = _build_service(service_session, TenantServiceOptions(auth=auth))
-    with contextlib.closing(service_session.open_registry(connections=1)) as registry:
-        assert service.status_page(registry).sessions(service.access()) is not None
+    service = TenantService(service_session, TenantServiceOptions(auth=auth))
+    assert service.create_sessions(service.create_admin_access()) is not None
     assert "tenants: on in the settings, running, up to date" in run_services("status")
 
 

@@ -11,7 +11,7 @@ import json
 import re
 import sqlite3
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 from wsgiref.types import WSGIApplication
@@ -32,8 +32,8 @@ from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service import routes as tenant_routes
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ServiceContext
-from configdb_sync.tenant_service.status_page.pages import StatusPage
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions
+from configdb_sync.tenant_service.status_page.sign_in import SignIn
 from tests.isolation.callers import READ_ROLE
 from tests.operations.status.signing_in import create_cookie
 from tests.support.command_line import CommandLine
@@ -158,8 +158,9 @@ def open_services(
         client = stack.enter_context(session.open_client())
         context = ServiceContext(registry, documents=ServiceApi(session, lambda: client))
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
-        page = StatusPage(history, lambda _: KeystoneSessions(cloud, access, b"key", log_in))
-        admin = TenantsApplication(page.enable_in_context(context, access, workers=1), access, policy)
+        sessions = KeystoneSessions(cloud, access, b"key", log_in)
+        sign_in = SignIn(sessions, registry, context.clock, secure=False, workers=1)
+        admin = TenantsApplication(replace(context, history=history, sign_in=sign_in), access, policy)
         public = TenantsApplication(context, public_access or access, policy, public=True)
         yield Services(session, configdb, admin, public, Databases(state, stack))
 

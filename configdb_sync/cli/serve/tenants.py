@@ -13,8 +13,7 @@ from configdb_sync.cli.help import command
 from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, file_option, with_session
 from configdb_sync.cli.serve.options import NON_NEGATIVE, field_option, shared_options
 from configdb_sync.cli.serve_settings import with_service_options
-from configdb_sync.tenant_service.service import TenantServiceOptions
-from configdb_sync.tenant_service.startup import check_tenant_service, run_tenant_service
+from configdb_sync.tenant_service.service import TenantServiceOptions, check_tenant_service, run_tenant_service
 
 _option = functools.partial(field_option, TenantServiceOptions)
 

@@ -1,8 +1,6 @@
 """Handlers of the HTML pages. Each page renders the same values that its JSON route returns."""
 
 import re
-from collections.abc import Callable
-from dataclasses import dataclass, replace
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import unquote, urlsplit
@@ -16,7 +14,6 @@ from configdb_sync.infrastructure.web.access import Access, Caller, get_request_
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.infrastructure.web.requests import Environ, RequestTarget, parse_query, parse_target
 from configdb_sync.infrastructure.web.responses import ApiResponse
-from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.parameters import (
     DocumentQuery,
     FindQuery,
@@ -29,12 +26,11 @@ from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import ROOT_URL, SIGN_IN_URL, Links, Navigation, build_navigation
 from configdb_sync.operations.status.views import documents, environments, findings, matrix, nodes, overrides, runs
 from configdb_sync.operations.status.views.search import search_environment
-from configdb_sync.tenant_service.context import ServiceContext, SignInFlow
+from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.handlers import read_audit_page, read_tenant_page
 from configdb_sync.tenant_service.parameters import LookupFormQuery, SignInQuery, TenantListQuery
 from configdb_sync.tenant_service.routing import Match, Request, Router
 from configdb_sync.tenant_service.status_page.handlers import open_status_reader
-from configdb_sync.tenant_service.status_page.sessions import Sessions
 from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, SignIn, html_response
 from configdb_sync.tenants.parameters import NumberedPageQuery, Query
 from configdb_sync.tenants.urls import add_query
@@ -42,27 +38,6 @@ from configdb_sync.tenants.urls import add_query
 NODES_PER_PAGE = 100
 _NAVIGATION_KEY = "configdb_sync.navigation"
 _HOST = re.compile(r"(?P<name>\[[0-9A-Fa-f:.]+\]|[^:\[\]]+)(?::[0-9]+)?")
-
-
-@dataclass(frozen=True)
-class StatusPage:
-    """The status page's settings in one process.
-
-    Attributes:
-        sessions: A factory for the session backend. It returns None if signing in is not required.
-        secure: Whether browsers connect over TLS.
-    """
-
-    history: StatusHistory
-    sessions: Callable[[Access], Sessions | None]
-    secure: bool = False
-
-    def enable_in_context(self, context: ServiceContext, access: Access, *, workers: int) -> ServiceContext:
-        """Return the admin endpoint's context with the status page enabled."""
-        sign_in = None
-        if (sessions := self.sessions(access)) is not None:
-            sign_in = SignIn(sessions, context.registry, context.clock, secure=self.secure, workers=workers)
-        return replace(context, history=self.history, sign_in=sign_in)
 
 
 def is_page_target(target: RequestTarget) -> bool:
@@ -297,7 +272,7 @@ def sign_out(request: Request[Query]) -> ApiResponse:
     return _require_sign_in_flow(request).sign_out(request.environ)
 
 
-def _require_sign_in_flow(request: Request[Any]) -> SignInFlow:
+def _require_sign_in_flow(request: Request[Any]) -> SignIn:
     if request.context.sign_in is None:
         raise http_error(404, "this service does not require signing in")
     return request.context.sign_in
