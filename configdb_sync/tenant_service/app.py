@@ -295,10 +295,9 @@ class TenantsApplication:
         tenant = None if resource is None else resource.tenant
         endpoint = "public" if self.public else "admin"
         status, body_bytes = response.status_code, len(response.data)
-        if self.context.metrics is not None:
-            self.context.metrics.count_request(
-                endpoint, method, status=status, tenant=tenant, body_bytes=body_bytes, seconds=seconds
-            )
+        self.context.metrics.count_request(
+            endpoint, method, status=status, tenant=tenant, body_bytes=body_bytes, seconds=seconds
+        )
         if usage.is_usage_logged() and ("REMOTE_USER" in environ or self._can_log_anonymous_request()):
             entry = usage.UsageEntry(
                 time=format_microseconds(read_microseconds(self.context.clock)),

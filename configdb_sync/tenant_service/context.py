@@ -1,12 +1,9 @@
 """The limits and dependencies that are shared by all requests to an endpoint."""
 
-from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import Clock, SystemClock
-from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service.metrics import RequestMetrics
 from configdb_sync.tenant_service.status_page.sign_in import SignIn
@@ -29,33 +26,21 @@ class ApiLimits(PageLimits):
 
 @dataclass(frozen=True)
 class ServiceContext:
-    """The dependencies of the request handlers. Only the registry is required.
+    """The dependencies of the request handlers.
 
     If ``history`` is None, the status routes and the status page are disabled. If ``sign_in`` is None, the status page
     does not require signing in, and is served only on loopback addresses.
     """
 
     registry: Registry
+    documents: ServiceApi
+    worker: OutboxWorker
+    metrics: RequestMetrics
     limits: ApiLimits = field(default_factory=ApiLimits)
-    worker: OutboxWorker | None = None
     drivers: DriverChain | None = None
-    client: Callable[[], ConfigDBClient] | None = None
-    documents: ServiceApi | None = None
-    metrics: RequestMetrics | None = None
     history: StatusHistory | None = None
     sign_in: SignIn | None = None
     clock: Clock = field(default_factory=SystemClock)
-
-    def require_documents(self) -> ServiceApi:
-        """Return ``documents``. Raises ``HTTPError`` 404 if the service has no ConfigDB."""
-        if self.documents is None:
-            raise http_error(404, "this service is not connected to ConfigDB")
-        return self.documents
-
-    def wake_worker(self) -> None:
-        """Wake the outbox worker, which applies pending tenant changes to ConfigDB."""
-        if self.worker is not None:
-            self.worker.wake()
 
     def refresh_status(self, path: ResourcePath) -> bool:
         """Update a resource's stored status. Return False if a status driver failed, so the status may be stale."""

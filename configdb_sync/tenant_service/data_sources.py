@@ -6,7 +6,6 @@ stored there. This ensures that users can read only the data sources that their 
 
 import msgspec
 
-from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.jsonvalues import hash_document
 from configdb_sync.errors import UnavailableError, UnknownNameError
 from configdb_sync.infrastructure.web.errors import http_error
@@ -33,7 +32,7 @@ def list_nodes(request: Request[Query]) -> ApiResponse:
     # This raises an error if the environment is not one of the tenant's environments.
     holding = context.registry.locate(request.resource).holding
     try:
-        inventory = context.require_documents().load_inventory(holding.environment)
+        inventory = context.documents.load_inventory(holding.environment)
     except UnknownNameError as error:
         raise http_error(404, f"ConfigDB has no environment {holding.environment}") from error
     # Node names and roles are omitted, because they come from a data source that another tenant may own.
@@ -44,8 +43,8 @@ def list_nodes(request: Request[Query]) -> ApiResponse:
 def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
     """Show a data source, optionally with its effective data at a level."""
     context, query, path = request.context, request.query, request.resource
-    if query.level is not None and context.documents is not None:
-        return _show_effective_data(request, context.documents, query.level)
+    if query.level is not None:
+        return _show_effective_data(request, query.level)
     is_fresh = refresh_status(request, query.fields)
     resource = context.registry.get_data_source(path)
     etag = compute_row_etag(path.tenant, resource)
@@ -58,12 +57,12 @@ def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
     )
 
 
-def _show_effective_data(request: Request[DataSourceQuery], documents: ServiceApi, level: str) -> ApiResponse:
+def _show_effective_data(request: Request[DataSourceQuery], level: str) -> ApiResponse:
     """Show a data source with its effective data at a level.
 
     If ConfigDB is unavailable, the response has status 203 and omits the data.
     """
-    tenant_id, levels = request.resource.tenant, parse_level(level)
+    documents, tenant_id, levels = request.context.documents, request.resource.tenant, parse_level(level)
     refresh_status(request)
     resource = request.context.registry.get_data_source(request.resource)
     data_source_fields = msgspec.structs.asdict(build_data_source_view(tenant_id, resource))

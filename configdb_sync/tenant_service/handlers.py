@@ -4,7 +4,6 @@ Handlers let domain errors propagate; the application translates them.
 """
 
 from collections.abc import Sequence
-from contextlib import nullcontext
 from typing import Any
 
 import msgspec
@@ -158,7 +157,7 @@ def delete_tenant(request: Request[Query]) -> ApiResponse:
         request.context.limits.retention,
         lambda tenant: _check_tenant_preconditions(request.conditions, tenant),
     )
-    request.context.wake_worker()
+    request.context.worker.wake()
     response = ApiResponse(204)
     if deletion.warning:
         report_warnings(response, None, [deletion.warning])
@@ -240,8 +239,6 @@ def show_move_preview(request: Request[MoveQuery]) -> ApiResponse:
 
 def _read_revisions(request: Request[MoveQuery], environment_ids: Sequence[int]) -> DataRevisions:
     documents = request.context.documents
-    if documents is None:
-        return {}
     return {environment_id: documents.read_revisions(environment_id) for environment_id in environment_ids}
 
 
@@ -249,20 +246,19 @@ def move_resources(request: Request[MoveQuery]) -> ApiResponse:
     """Move resources to another tenant, and redirect to their new URL."""
     context, destination = request.context, request.query.dest
     reject_body(request)
-    if context.client is not None:
-        try:
-            check_move_support(context.client())
-        except MoveUnsupportedError:
-            raise
-        except ConfigDBSyncError as error:
-            # Report every ConfigDB error as an outage. A 404 here does not mean that the requested resource is missing.
-            raise UnavailableError("nothing was moved, because ConfigDB is unavailable") from error
+    try:
+        check_move_support(context.documents.get_client())
+    except MoveUnsupportedError:
+        raise
+    except ConfigDBSyncError as error:
+        # Report every ConfigDB error as an outage. A 404 here does not mean that the requested resource is missing.
+        raise UnavailableError("nothing was moved, because ConfigDB is unavailable") from error
     if request.conditions == Preconditions():
         refresh_status(request)  # The BUILD that a dead sync has left must not block the move.
         context.registry.move(build_request_change_info(request), [request.resource], destination)
     else:
         _move_if_unchanged(request)
-    context.wake_worker()
+    context.worker.wake()
     return ApiResponse(303, headers=(("Location", build_url(request.resource.with_tenant(destination))), _NO_STORE))
 
 
@@ -279,7 +275,7 @@ def _move_if_unchanged(request: Request[MoveQuery]) -> None:
     environment_ids = context.registry.list_move_environments(path, destination)
     # Documents and ownership are stored in separate databases, so one transaction cannot cover both. Lock the
     # environments to keep the documents unchanged until the move is committed.
-    with nullcontext() if context.documents is None else context.documents.lock_environments(environment_ids):
+    with context.documents.lock_environments(environment_ids):
         revisions = _read_revisions(request, environment_ids)
         context.registry.move(build_request_change_info(request), [path], destination, check_preconditions, revisions)
 
@@ -318,7 +314,6 @@ def show_health(request: Request[Query]) -> ApiResponse:
 def show_metrics(request: Request[Query]) -> ApiResponse:
     """Show the Prometheus metrics of all workers and environments."""
     context = request.context
-    body = render_gauges(context.registry.database, context.clock)
-    if context.metrics is not None:
-        body = context.metrics.render(outbox_size=context.registry.count_outbox_entries()) + body
+    gauges = render_gauges(context.registry.database, context.clock)
+    body = context.metrics.render(outbox_size=context.registry.count_outbox_entries()) + gauges
     return ApiResponse(200, body, content_type=METRICS_CONTENT_TYPE)

@@ -62,7 +62,7 @@ class NodeValuesView(Body, kw_only=True):
 
 def list_node_values(request: Request[NodeValuesQuery]) -> ApiResponse:
     """List the nodes with their roles and the values that Puppet reads."""
-    documents, query, limits = request.context.require_documents(), request.query, request.context.limits
+    documents, query, limits = request.context.documents, request.query, request.context.limits
     limit = limits.select_page_size(query.limit, limits.max_page_size)
 
     def build_body() -> bytes:

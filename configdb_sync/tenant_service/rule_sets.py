@@ -29,7 +29,7 @@ from configdb_sync.tenants.rows import RegistryTransaction
 
 def list_rule_sets(request: Request[Query]) -> ApiResponse:
     """List the rule sets of an environment, including those that overrides files manage."""
-    rule_sets = request.context.require_documents().read_rule_sets(request.environment)
+    rule_sets = request.context.documents.read_rule_sets(request.environment)
     body = encode_body(bodies.build_list(request.environment, rule_sets))
     return respond_with_etag(request, compute_body_etag(body), lambda: body)
 
@@ -77,7 +77,7 @@ def _apply(
 
     with explain_invalid_input(environment_id):
         check_name(name)
-        result = request.context.require_documents().apply_rules(
+        result = request.context.documents.apply_rules(
             environment_id,
             convert_document({"version": 1, "name": name, "overrides": entries}),
             author=request.caller.name,
@@ -103,11 +103,7 @@ def _apply(
 
 
 def _read_rule_set(request: Request[Any]) -> ManagedRules:
-    return (
-        request.context.require_documents()
-        .read_rule_sets(request.environment)
-        .get(request.match.rule_set, ManagedRules())
-    )
+    return request.context.documents.read_rule_sets(request.environment).get(request.match.rule_set, ManagedRules())
 
 
 def _build_missing_error(request: Request[Any]) -> HTTPError:
@@ -120,13 +116,13 @@ def _compute_etag(request: Request[Any], rules: Sequence[Rule], view: bodies.Rul
     If-None-Match compares the whole ETag, so that a polling tool sees a new state. A write compares only the version,
     so that a sync does not make it fail.
     """
-    version = request.context.require_documents().compute_rules_version(rules)
+    version = request.context.documents.compute_rules_version(rules)
     return f"{version}-{compute_body_etag(encode_body(view))[:20]}"
 
 
 def _check_preconditions(request: Request[Any], rules: Sequence[Rule]) -> None:
     """Raise ``HTTPError`` 412 unless the set's current ``rules`` satisfy the request's conditions."""
-    conditions, version = request.conditions, request.context.require_documents().compute_rules_version(rules)
+    conditions, version = request.conditions, request.context.documents.compute_rules_version(rules)
     headers = filter(None, (conditions.match, conditions.none_match))
     sent_etags = [etag for header in headers for etag in header.strong | header.weak]
     current_etags = [etag for etag in sent_etags if rules and etag.partition("-")[0] == version]

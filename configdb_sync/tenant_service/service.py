@@ -138,7 +138,6 @@ class TenantService:
             registry,
             limits=ApiLimits(retention=int(options.retention * MICROSECONDS_PER_DAY)),
             metrics=request_metrics,
-            client=client,
             drivers=self.create_driver_chain(registry, client, request_metrics.count_driver_failure),
             documents=documents,
             worker=OutboxWorker(registry, client, SystemClock(), session.configdb_database_url),

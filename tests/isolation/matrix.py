@@ -31,12 +31,12 @@ from configdb_sync.infrastructure.web.access import Access
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service import routes as tenant_routes
 from configdb_sync.tenant_service.app import TenantsApplication
-from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions
 from configdb_sync.tenant_service.status_page.sign_in import SignIn
 from tests.isolation.callers import READ_ROLE
 from tests.operations.status.signing_in import create_cookie
 from tests.support.command_line import CommandLine
+from tests.support.service_context import create_context
 from tests.support.trees import create_node_trees
 from tests.tenants.support import Reply
 
@@ -156,7 +156,7 @@ def open_services(
         stack.callback(configdb.close)
         registry = stack.enter_context(contextlib.closing(session.open_registry()))
         client = stack.enter_context(session.open_client())
-        context = ServiceContext(registry, documents=ServiceApi(session, lambda: client))
+        context = create_context(registry, documents=ServiceApi(session, lambda: client))
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         sessions = KeystoneSessions(cloud, access, b"key", log_in)
         sign_in = SignIn(sessions, registry, context.clock, secure=False, workers=1)

@@ -12,12 +12,12 @@ from configdb_sync.basics.settings.state_directory import StateDirectory
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.tenant_service.app import TenantsApplication
-from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.policy import TenantTokenAccess
 from configdb_sync.tenants.rows import ChangeInfo
 from tests.isolation.callers import KnownCallers, build_caller
 from tests.isolation.matrix import open_services, send
 from tests.support.command_line import CommandLine
+from tests.support.service_context import create_context
 from tests.tenants.support import Reply, open_state_registry, run_service
 
 
@@ -37,7 +37,7 @@ def get_status(state: Path, token: str) -> int:
     with closing(open_state_registry(state)) as registry:
         access = TenantTokenAccess(StateDirectory(state).read_tenants_key(), registry)
         policy = Policy(SystemClock(), build_default_rules())
-        application = TenantsApplication(ServiceContext(registry), access, policy, public=True)
+        application = TenantsApplication(create_context(registry), access, policy, public=True)
         return send(application, "GET", "/v1.0/blue", {"HTTP_X_AUTH_TOKEN": token}).status
 
 
@@ -131,7 +131,7 @@ def test_new_tenant_inherits_no_environment_redirect_or_audit_trail(
     access = KnownCallers({"user": user, "operator": build_caller("operator")})
     with closing(open_state_registry(state)) as registry:
         policy = Policy(SystemClock(), build_default_rules(), policy_file)
-        application = TenantsApplication(ServiceContext(registry), access, policy)
+        application = TenantsApplication(create_context(registry), access, policy)
 
         def get(path: str, token: str = "user") -> Reply:
             return send(application, "GET", f"/v1.0/blue{path}", {"HTTP_X_AUTH_TOKEN": token})

@@ -45,9 +45,7 @@ def assert_overview_is_sum_of_nodes(
     with open_status_reader(cloud) as reader:
         matrix = get_matrix(reader, cloud.environment_id, MatrixQuery()).view
         pages = {row.node: get_node(reader, cloud.environment_id, row.node) for row in matrix.nodes}
-        keys = Counter(
-            key.state.value for key in reader.require_document_reader().list_key_states(cloud.environment_id)
-        )
+        keys = Counter(key.state.value for key in reader.documents.list_key_states(cloud.environment_id))
         metrics = text_string_to_metric_families(render_gauges(reader.history.database, cloud.clock).decode())
     states = {node_id: _collect_states(page) for node_id, page in pages.items()}
     failed = {node_id for node_id in pages if "failed" in states[node_id]}

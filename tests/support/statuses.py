@@ -18,13 +18,13 @@ from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.operations.status.queries import read_owners
 from configdb_sync.tenant_service.app import TenantsApplication
-from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.policy import TenantTokenAccess
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import format_status
 from configdb_sync.tenants.status_chain import DriverChain
 from configdb_sync.tenants.status_drivers import DriverServices, load_drivers
 from configdb_sync.tenants.tokens import derive_token
+from tests.support.service_context import create_context
 
 _BEST_TO_WORST = [None, "ACTIVE", "BUILD", "ERROR"]
 _KEY = b"k" * 32
@@ -48,7 +48,7 @@ def open_endpoints(session: Session) -> Iterator[tuple[Client, Client, Registry]
         drivers["sync"].deadline = 60
         chain = DriverChain(registry, drivers, clock, 0, failures.append)
         documents, policy = ServiceApi(session, lambda: client), Policy(clock, build_default_rules())
-        context = ServiceContext(registry, drivers=chain, documents=documents, history=history, clock=clock)
+        context = create_context(registry, drivers=chain, documents=documents, history=history, clock=clock)
         admin = Client(TenantsApplication(context, OpenAccess("admin"), policy))
         public = Client(TenantsApplication(context, TenantTokenAccess(_KEY, registry), policy, public=True))
         yield admin, public, registry

@@ -19,13 +19,13 @@ from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.web.access import OpenAccess
 from configdb_sync.tenant_service.app import TenantsApplication
-from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
 from configdb_sync.tenants.status import Status
 from configdb_sync.tenants.urls import build_url
 from tests.peers import proxies
+from tests.support.service_context import create_context
 from tests.support.tenant_urls import build_move_url
 from tests.tenants.support import (
     VALID_TENANT_IDS,
@@ -882,7 +882,7 @@ def test_request_gives_500_if_the_wsgi_server_omits_the_raw_target() -> None:
     """A decoded path could name another tenant, so it must never be used."""
     registry = Mock(spec=Registry)
     application = TenantsApplication(
-        ServiceContext(registry), OpenAccess(), Policy(SystemClock(), build_default_rules())
+        create_context(registry), OpenAccess(), Policy(SystemClock(), build_default_rules())
     )
     body, status, _ = run_wsgi_app(application, {"REQUEST_METHOD": "DELETE", "PATH_INFO": "/v1.0/a/b"}, buffered=True)
     assert status == "500 Internal Server Error"
@@ -904,7 +904,7 @@ def test_non_operator_is_redirected_when_repeating_a_move_but_not_on_get(
         registry.ensure_home_tenant(create_change_info(), 1, "a")
         registry.move(create_change_info(), [ResourcePath("a", 1)], "b")
         policy = Policy(SystemClock(), build_default_rules(), policy_file)
-        application = TenantsApplication(ServiceContext(registry), OpenAccess("mover"), policy)
+        application = TenantsApplication(create_context(registry), OpenAccess("mover"), policy)
         environ = {"REQUEST_METHOD": method, "RAW_URI": f"/v1.0/a/environments/1{action}"}
         _, status_line, _ = run_wsgi_app(application, environ, buffered=True)
     assert status_line.startswith(status)

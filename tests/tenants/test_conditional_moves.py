@@ -15,10 +15,10 @@ from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.web.access import OpenAccess
 from configdb_sync.tenant_service.app import TenantsApplication
-from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from tests.isolation.matrix import send
+from tests.support.service_context import create_context
 from tests.support.tenant_urls import build_move_url
 from tests.tenants.support import Reply, create_change_info
 from tests.tenants.synced_state import ENVIRONMENT_ID, NODE_LEVEL, SyncedState
@@ -45,7 +45,7 @@ class Endpoint:
 def endpoint(state: SyncedState, request: pytest.FixtureRequest) -> Endpoint:
     session = Session(read_settings({"state": str(state.path), "wait": "0"}, {}))
     documents = ServiceApi(session, lambda: state.client)
-    context = ServiceContext(Registry(state.registry.database, max_listed=request.param), documents=documents)
+    context = create_context(Registry(state.registry.database, max_listed=request.param), documents=documents)
     return Endpoint(TenantsApplication(context, OpenAccess(), Policy(session.clock, build_default_rules())), documents)
 
 

@@ -1,6 +1,5 @@
 """Access to the run history, with a cache that is shared by all status queries."""
 
-import contextlib
 import threading
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
@@ -65,19 +64,18 @@ class StatusHistory:
         return RunStore(self.database, self.clock)
 
     def get_addresses(
-        self, environment_id: int, get_client: Callable[[], ConfigDBClient] | None, cache_version: object
+        self, environment_id: int, get_client: Callable[[], ConfigDBClient], cache_version: object
     ) -> Addresses:
         """Return the mapping from nodes to ConfigDB levels, as recorded by earlier syncs.
 
         Falls back to ``default_levels`` if no mapping is recorded or ConfigDB is unavailable. The result is cached, so
         the caller must pass a different ``cache_version`` after each sync.
         """
-        levels = self.default_levels
-        if get_client is not None:
-            with contextlib.suppress(ConfigDBSyncError):
-                return self.cache.get_or_compute(
-                    ("levels", environment_id),
-                    cache_version,
-                    lambda: load_addresses(get_client(), environment_id, levels),
-                )
-        return Addresses(environment_id, levels)
+        try:
+            return self.cache.get_or_compute(
+                ("levels", environment_id),
+                cache_version,
+                lambda: load_addresses(get_client(), environment_id, self.default_levels),
+            )
+        except ConfigDBSyncError:
+            return Addresses(environment_id, self.default_levels)

@@ -3,7 +3,6 @@
 The *node matrix* is a table of sync states with a row for each node and a column for each data source.
 """
 
-import contextlib
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
@@ -31,7 +30,7 @@ class StatusReader:
     """The dependencies of the status views, and the queries that several views share.
 
     Attributes:
-        documents: Provides access to ConfigDB. If None, only the state database is read.
+        documents: Provides access to ConfigDB.
         drivers: The drivers that refresh the stored status. If None, only the ``sync`` driver's decision is stored.
         always_wait: Whether to wait until the overrides of a large environment have been read. If false, the file
             states are reported as "unknown" in the meantime.
@@ -39,7 +38,7 @@ class StatusReader:
 
     registry: Registry
     history: StatusHistory
-    documents: DocumentReader | None = None
+    documents: DocumentReader
     drivers: DriverChain | None = None
     limits: PageLimits = field(default_factory=PageLimits)
     clock: Clock = field(default_factory=SystemClock)
@@ -71,16 +70,10 @@ class StatusReader:
 
     def load_nodes(self, environment_id: int) -> dict[str, Node]:
         """Return the nodes that are stored in ConfigDB, by ID."""
-        if self.documents is not None:
-            with contextlib.suppress(NotFoundError):
-                return {node.id: node for node in self.documents.load_inventory(environment_id).nodes}
-        return {}
-
-    def require_document_reader(self) -> DocumentReader:
-        """Return ``documents``. Raises ``StatusNotFoundError`` if there is no connection to ConfigDB."""
-        if self.documents is None:
-            raise StatusNotFoundError("this service is not connected to ConfigDB")
-        return self.documents
+        try:
+            return {node.id: node for node in self.documents.load_inventory(environment_id).nodes}
+        except NotFoundError:
+            return {}
 
     def refresh_status(self, environment_id: int) -> bool:
         """Refresh the environment's status from the status drivers, and return whether all drivers responded."""

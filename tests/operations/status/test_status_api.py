@@ -11,6 +11,7 @@ import sqlalchemy as sa
 
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.core.overrides.tracking.states import State
+from configdb_sync.errors import NotFoundError, UnavailableError
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.schema import NODES, OPEN_PROBLEMS, RECORDS, RUNS
@@ -18,6 +19,7 @@ from configdb_sync.infrastructure.store.sync_states import read_matrix
 from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status import queries
+from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.parameters import MatrixQuery, SearchQuery
 from configdb_sync.operations.status.reader import StatusReader
@@ -55,7 +57,10 @@ def create_history(database: Database, levels: tuple[tuple[str, str], ...] = LEV
 @pytest.fixture
 def reader(database: Database, database_url: str, registry: Registry) -> StatusReader:
     insert_environment_records(database_url, ENV, node_count=12)
-    return StatusReader(registry, create_history(database))
+    documents = Mock(spec=DocumentReader)
+    documents.get_client.side_effect = UnavailableError("ConfigDB is unavailable")
+    documents.list_overrides.side_effect = documents.load_inventory.side_effect = NotFoundError("no such environment")
+    return StatusReader(registry, create_history(database), documents)
 
 
 def test_environments_are_listed_with_their_last_run(reader: StatusReader) -> None:

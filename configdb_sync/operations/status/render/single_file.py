@@ -142,7 +142,7 @@ def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _Fil
         layers = get_layers(reader, resource.environment, resource.name, DocumentQuery(level=level, limit=MAX_LEAVES))
     except NotFoundError, ResourceNotFoundError, UnknownNodeError:
         return None  # The node failed before its first upload.
-    client = reader.require_document_reader().get_client()
+    client = reader.documents.get_client()
     has_versions = client.keeps_versions and any(leaf.override_level for leaf in layers.leaves)
     versions = (
         get_history(reader, resource.environment, resource.name, DocumentQuery(level=level)).versions
@@ -158,7 +158,7 @@ def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tupl
     owners = {
         name: owner for name, owner in reader.read_owners(matrix.environment).items() if owner.resource.definition
     }
-    documents = reader.require_document_reader()
+    documents = reader.documents
     try:
         overrides = documents.get_client().list_overrides(matrix.environment)
     except UnsupportedError:

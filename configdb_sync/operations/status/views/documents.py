@@ -84,12 +84,12 @@ class HistoryView(DataSourceView, kw_only=True):
 def get_layers(reader: StatusReader, environment_id: int, data_source: str, query: DocumentQuery) -> LayersView:
     """Return a page of a data source's keys at a level, each with its value, override and effective value."""
     owner, address = _locate_document(reader, environment_id, data_source, query)
-    client = reader.require_document_reader().get_client()
+    client = reader.documents.get_client()
     all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
     if any(leaf.override_level for leaf in all_leaves) and (node := _find_node(reader, address)):
-        statuses = reader.require_document_reader().list_overrides(environment_id, expiring=None, node=node.id)
+        statuses = reader.documents.list_overrides(environment_id, expiring=None, node=node.id)
         all_leaves = restrict_overrides(all_leaves, [status.key for status in statuses])
-    masker = reader.require_document_reader().load_masker(address.env, address.levels)
+    masker = reader.documents.load_masker(address.env, address.levels)
     # Key paths can contain secrets, so mask them first. Otherwise a secret could appear in the pagination marker,
     # or be guessed letter by letter with the filter.
     leaves = [(masker.mask_path(leaf.path), leaf) for leaf in all_leaves]
@@ -115,14 +115,14 @@ def get_history(reader: StatusReader, environment_id: int, data_source: str, que
             "the 'marker' parameter of a version history must be a version number",
             hint="omit `marker` to start at the newest version",
         )
-    client = reader.require_document_reader().get_client()
+    client = reader.documents.get_client()
     if not client.keeps_versions:
         raise StatusNotFoundError(f"{client.get_capabilities().server_name} does not store document versions")
     page = queries.list_version_changes(
         client,
         address,
         query.kind,
-        masker=reader.require_document_reader().load_masker(address.env, address.levels),
+        masker=reader.documents.load_masker(address.env, address.levels),
         before_version=None if query.marker is None else int(query.marker),
         limit=reader.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
     )
@@ -178,7 +178,7 @@ def _locate_document(
     if owner is None:
         raise StatusNotFoundError(f"data source not found in environment {environment_id}")
     address = build_document_address(owner.resource, parse_level(query.level))
-    return owner, reader.require_document_reader().resolve(address)
+    return owner, reader.documents.resolve(address)
 
 
 def _find_node(reader: StatusReader, address: DocumentAddress) -> Node | None:

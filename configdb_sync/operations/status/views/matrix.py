@@ -17,7 +17,6 @@ from configdb_sync.operations.status import overview, queries
 from configdb_sync.operations.status.decision import StatusDecision
 from configdb_sync.operations.status.file_states import (
     FileStates,
-    OverrideProgress,
     ProgressReader,
     compute_file_states,
     count_states,
@@ -190,13 +189,9 @@ def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False)
     """Return the states of an environment's files. With ``wait``, wait until a large environment has been read."""
     findings = reader.findings.list_open(environment_id)
     owners, matrix, matrix_version = reader.read_matrix(environment_id, findings)
-    get_client, progress = None, OverrideProgress()
-    if reader.documents is not None:
-        get_client = reader.documents.get_client
-        progress = ProgressReader(reader.history, reader.documents, reader.clock, wait or reader.always_wait).read(
-            matrix, matrix_version
-        )
-    addresses = reader.history.get_addresses(environment_id, get_client, matrix_version)
+    progress_reader = ProgressReader(reader.history, reader.documents, reader.clock, wait or reader.always_wait)
+    progress = progress_reader.read(matrix, matrix_version)
+    addresses = reader.history.get_addresses(environment_id, reader.documents.get_client, matrix_version)
     decision = read_decision(reader.history, environment_id)
     cache_version = (matrix_version, owners, addresses.levels, progress.cache_version, findings, decision)
 

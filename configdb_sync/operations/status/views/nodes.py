@@ -90,7 +90,7 @@ def get_node(reader: StatusReader, environment_id: int, node_id: str) -> NodeVie
     node = reader.load_nodes(environment_id).get(node_id)
     overrides, changes = [], []
     if node is not None:
-        statuses = reader.require_document_reader().list_overrides(environment_id, expiring=None, node=node_id)
+        statuses = reader.documents.list_overrides(environment_id, expiring=None, node=node_id)
         overrides = [build_override_item(status, owners) for status in statuses if status.nodes]
         changes = _list_node_changes(reader, environment_id, node, file_items)
     findings = [finding for finding in reader.findings.list_open(environment_id) if finding.node == node_id]
@@ -114,7 +114,7 @@ def get_node(reader: StatusReader, environment_id: int, node_id: str) -> NodeVie
 
 def look_up_key(reader: StatusReader, environment_id: int, query: LookupQuery) -> LookupView:
     """Return the value that Puppet reads for a key on a node, and where it comes from."""
-    explanation = reader.require_document_reader().explain(environment_id, query)
+    explanation = reader.documents.explain(environment_id, query)
     return LookupView(**msgspec.structs.asdict(explanation), environment=environment_id)
 
 
@@ -132,7 +132,7 @@ def _list_node_changes(
     reader: StatusReader, environment_id: int, node: Node, files: Iterable[NodeFileItem]
 ) -> list[NodeChangeItem]:
     """Return a node's newest changes."""
-    documents = reader.require_document_reader()
+    documents = reader.documents
     storage = OverrideStorage.open(documents.get_client(), environment_id)
     masker = documents.load_masker(environment_id, node.levels)
     addresses = [

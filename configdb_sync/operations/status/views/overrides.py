@@ -78,11 +78,10 @@ def list_overrides(reader: StatusReader, environment_id: int, query: OverridesQu
         reader.check_environment_exists(environment_id)
     statuses: Sequence[OverrideStatus] = ()
     changes = []
-    if reader.documents is not None:
-        with contextlib.suppress(NotFoundError):
-            statuses = reader.documents.list_overrides(environment_id, expiring=query.expiring or None)
-            history = OverrideStorage.open(reader.documents.get_client(), environment_id).read_rules().history
-            changes = _build_change_items(history, reader.documents.load_masker(environment_id, ()))
+    with contextlib.suppress(NotFoundError):
+        statuses = reader.documents.list_overrides(environment_id, expiring=query.expiring or None)
+        history = OverrideStorage.open(reader.documents.get_client(), environment_id).read_rules().history
+        changes = _build_change_items(history, reader.documents.load_masker(environment_id, ()))
     overrides = _filter_overrides(
         (build_override_item(status, owners) for status in statuses),
         query,

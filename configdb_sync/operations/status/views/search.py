@@ -55,7 +55,7 @@ def search_environment(reader: StatusReader, environment_id: int, query: FindQue
     notes: Sequence[str] = ()
     # Skip the key search if the query is a host name, because the search reads every node's documents.
     is_host_name = any(query.text in {node.fqdn, (node.fqdn or "").partition(".")[0]} for node in nodes)
-    if (query.text or query.value) and not is_host_name and reader.documents is not None:
+    if (query.text or query.value) and not is_host_name:
         try:
             result = reader.documents.find(environment_id, parse_pattern(query.text or "*", query.value))
             notes = result.notes
