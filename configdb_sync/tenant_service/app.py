@@ -34,11 +34,11 @@ from configdb_sync.infrastructure.web.requests import (
     parse_query,
     read_preconditions,
 )
-from configdb_sync.infrastructure.web.responses import ApiResponse
+from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 from configdb_sync.infrastructure.web.service import CURRENT_REQUEST, LoggedRequest
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE, translate_error
-from configdb_sync.tenant_service.messages import list_masked_values, mask_free_text, respond
+from configdb_sync.tenant_service.messages import list_masked_values, mask_free_text
 from configdb_sync.tenant_service.parameters import convert_query, find_repeatable_fields
 from configdb_sync.tenant_service.representations import ErrorBody, ErrorDetails
 from configdb_sync.tenant_service.routes import ROUTER
@@ -61,7 +61,9 @@ def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
     details = ErrorDetails(
         code=error.status, title=HTTPStatus(error.status).phrase, message=error.message, request_id=request_id
     )
-    return _set_request_id_and_reason_phrase(respond(ErrorBody(error=details), error.status, error.headers), request_id)
+    return _set_request_id_and_reason_phrase(
+        json_response(ErrorBody(error=details), error.status, error.headers), request_id
+    )
 
 
 def _log_and_convert_error(cause: Exception) -> HTTPError:
@@ -194,11 +196,11 @@ class TenantsApplication:
     def _parse_parameters(self, route: Route, query: str | None) -> Mapping[str, str | list[str]]:
         """Decode a query string. Raises ``HTTPError`` 400."""
         names = frozenset(route.query.__struct_fields__)
-        if route.is_page:
-            return pages.parse_form_query(query, names)
-        if query and route.has_form_query:
+        if query and (route.has_form_query or route.is_page):
             query = query.replace("+", "%20")
-        return parse_query(query, names, find_repeatable_fields(route.query))
+        parameters = parse_query(query, names, find_repeatable_fields(route.query))
+        # Browsers also submit the empty fields of a form, which count as omitted.
+        return {name: value for name, value in parameters.items() if value} if route.is_page else parameters
 
     def _select_route(self, match: Match, method: str) -> Route:
         """Return this endpoint's route for a method. Raises ``HTTPError`` 404 or 405."""

@@ -10,9 +10,9 @@ from configdb_sync.basics.common.jsonvalues import hash_document
 from configdb_sync.errors import UnavailableError, UnknownNameError
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.requests import compute_etag
-from configdb_sync.infrastructure.web.responses import ApiResponse
-from configdb_sync.tenant_service.handlers import refresh_status
-from configdb_sync.tenant_service.messages import encode_body, respond, respond_conditionally
+from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
+from configdb_sync.tenant_service.handlers import refresh_status, respond_with_row
+from configdb_sync.tenant_service.messages import encode_body, respond_conditionally
 from configdb_sync.tenant_service.representations import (
     EffectiveView,
     NodeLevel,
@@ -37,7 +37,7 @@ def list_nodes(request: Request[Query]) -> ApiResponse:
         raise http_error(404, f"ConfigDB has no environment {holding.environment}") from error
     # Node names and roles are omitted, because they come from a data source that another tenant may own.
     nodes = [NodeLevel(id=node.id, level=dict(node.levels)) for node in inventory.nodes]
-    return respond(NodeLevelList(nodes=nodes))
+    return json_response(NodeLevelList(nodes=nodes))
 
 
 def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
@@ -47,14 +47,7 @@ def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
         return _show_effective_data(request, query.level)
     is_fresh = refresh_status(request, query.fields)
     resource = context.registry.get_data_source(path)
-    etag = compute_row_etag(path.tenant, resource)
-    return respond_conditionally(
-        request,
-        etag,
-        build_metadata_headers(path.tenant, resource, etag),
-        lambda: encode_body(build_data_source_view(path.tenant, resource), query.fields),
-        is_fresh=is_fresh,
-    )
+    return respond_with_row(request, resource, lambda: build_data_source_view(path.tenant, resource), is_fresh=is_fresh)
 
 
 def _show_effective_data(request: Request[DataSourceQuery], level: str) -> ApiResponse:
@@ -73,7 +66,7 @@ def _show_effective_data(request: Request[DataSourceQuery], level: str) -> ApiRe
     except UnavailableError:
         # Respond with the last known status only. The service does not cache documents, so it never shows stale values.
         headers = build_metadata_headers(tenant_id, resource, compute_row_etag(tenant_id, resource))
-        return respond(EffectiveView(**data_source_fields, level=dict(levels)), 203, headers)
+        return json_response(EffectiveView(**data_source_fields, level=dict(levels)), 203, headers)
     view = EffectiveView(**data_source_fields, level=dict(address.levels), effective=dict(effective_data))
     # Compute the ETag from the data as it is returned, after any masking. If the ETag depended on the masked secrets, a
     # tenant could use it to verify guessed passwords.

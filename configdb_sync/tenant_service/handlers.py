@@ -3,7 +3,7 @@
 Handlers let domain errors propagate; the application translates them.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import msgspec
@@ -11,8 +11,8 @@ from msgspec import UNSET
 
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, UnavailableError
 from configdb_sync.infrastructure.web.errors import http_error, quote_value
-from configdb_sync.infrastructure.web.requests import Preconditions, compute_body_etag
-from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse, report_warnings
+from configdb_sync.infrastructure.web.requests import Preconditions, compute_body_etag, get_client_address
+from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse, json_response, report_warnings
 from configdb_sync.operations.status.gauges import render_gauges
 from configdb_sync.operations.status.publisher import publish_all_statuses
 from configdb_sync.tenant_service import move_xml, representations
@@ -21,7 +21,6 @@ from configdb_sync.tenant_service.messages import (
     prefers_xml,
     read_json,
     reject_body,
-    respond,
     respond_conditionally,
 )
 from configdb_sync.tenant_service.parameters import MoveQuery, ResourcePageQuery, TenantListQuery
@@ -39,7 +38,8 @@ from configdb_sync.tenants.errors import MoveUnsupportedError
 from configdb_sync.tenants.moves import DataRevisions, MovePreview
 from configdb_sync.tenants.outbox_worker import check_move_support
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageQuery, Query, ShowQuery
-from configdb_sync.tenants.rows import ChangeInfo, Tenant, read_microseconds
+from configdb_sync.tenants.representations import Body
+from configdb_sync.tenants.rows import ChangeInfo, EnvironmentHolding, Resource, Tenant, read_microseconds
 from configdb_sync.tenants.status import format_status
 from configdb_sync.tenants.urls import build_url
 
@@ -49,7 +49,7 @@ _NO_STORE = ("Cache-Control", "no-store, no-transform")
 
 def build_request_change_info(request: Request[Any]) -> ChangeInfo:
     """Return the audit information for the changes that a request makes."""
-    origin = str(request.environ.get("REMOTE_ADDR") or "")
+    origin = get_client_address(request.environ)
     return ChangeInfo(request.caller.name, origin, request.id, read_microseconds(request.context.clock))
 
 
@@ -64,6 +64,21 @@ def refresh_status(request: Request[Any], fields: str | None = None) -> bool:
     return request.context.refresh_status(request.resource)
 
 
+def respond_with_row(
+    request: Request[Any],
+    row: Tenant | EnvironmentHolding | Resource,
+    build_view: Callable[[], Body],
+    *,
+    is_fresh: bool,
+) -> ApiResponse:
+    """Answer a conditional request for a tenant, an environment or a data source, with the requested fields."""
+    etag = compute_row_etag(request.resource.tenant, row)
+    headers = build_metadata_headers(request.resource.tenant, row, etag)
+    return respond_conditionally(
+        request, etag, headers, lambda: encode_body(build_view(), request.query.fields), is_fresh=is_fresh
+    )
+
+
 def read_tenant_page(request: Request[TenantListQuery]) -> TenantPage:
     """Return the requested page of tenants. A request for the first page updates the statuses for all pages."""
     limit = request.context.limits.select_page_size(request.query.limit)
@@ -76,7 +91,7 @@ def read_tenant_page(request: Request[TenantListQuery]) -> TenantPage:
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
     """List the active tenants, or the tenants that are marked for deletion."""
-    return respond(read_tenant_page(request))
+    return json_response(read_tenant_page(request))
 
 
 def show_tenant(request: Request[ShowQuery]) -> ApiResponse:
@@ -85,13 +100,8 @@ def show_tenant(request: Request[ShowQuery]) -> ApiResponse:
     limit = context.limits.select_page_size(query.limit)
     is_fresh = refresh_status(request, query.fields)
     tenant, holdings = context.registry.get_tenant_with_holdings(request.resource.tenant, limit)
-    etag = compute_row_etag(tenant.id, tenant)
-    return respond_conditionally(
-        request,
-        etag,
-        build_metadata_headers(tenant.id, tenant, etag),
-        lambda: encode_body(representations.build_tenant_view(tenant, holdings, limit), query.fields),
-        is_fresh=is_fresh,
+    return respond_with_row(
+        request, tenant, lambda: representations.build_tenant_view(tenant, holdings, limit), is_fresh=is_fresh
     )
 
 
@@ -112,8 +122,8 @@ def put_tenant(request: Request[Query]) -> ApiResponse:
     view = representations.build_tenant_view(tenant, registry.list_holdings(tenant.number, None, limit), limit)
     headers = build_metadata_headers(tenant.id, tenant, compute_row_etag(tenant.id, tenant))
     if is_new:
-        return respond(view, 201, (*headers, ("Location", build_url(request.resource))))
-    return respond(view, 202, headers)
+        return json_response(view, 201, (*headers, ("Location", build_url(request.resource))))
+    return json_response(view, 202, headers)
 
 
 def _read_tenant_body(request: Request[Query]) -> TenantBody | None:
@@ -177,7 +187,7 @@ def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     refresh_status(request)
     tenant = registry.get_tenant(request.resource.tenant)
     page = registry.list_holdings(tenant.number, request.query.marker, limit)
-    return respond(representations.build_environment_list(tenant.id, page, limit))
+    return json_response(representations.build_environment_list(tenant.id, page, limit))
 
 
 def show_environment(request: Request[ShowQuery]) -> ApiResponse:
@@ -187,14 +197,11 @@ def show_environment(request: Request[ShowQuery]) -> ApiResponse:
     is_fresh = refresh_status(request, request.query.fields)
     holding = registry.locate(path).holding
 
-    def build_body() -> bytes:
+    def build_view() -> representations.EnvironmentView:
         page = registry.list_resources(holding.number, None, limit)
-        view = representations.build_environment_view(path.tenant, holding, page, limit)
-        return encode_body(view, request.query.fields)
+        return representations.build_environment_view(path.tenant, holding, page, limit)
 
-    etag = compute_row_etag(path.tenant, holding)
-    headers = build_metadata_headers(path.tenant, holding, etag)
-    return respond_conditionally(request, etag, headers, build_body, is_fresh=is_fresh)
+    return respond_with_row(request, holding, build_view, is_fresh=is_fresh)
 
 
 def list_tenant_data_sources(request: Request[ResourcePageQuery]) -> ApiResponse:
@@ -206,7 +213,7 @@ def list_tenant_data_sources(request: Request[ResourcePageQuery]) -> ApiResponse
         marker = int(environment), name
     refresh_status(request)
     page = registry.list_tenant_resources(registry.get_tenant(request.resource.tenant).number, marker, limit)
-    return respond(representations.build_data_source_list(request.resource, page, limit))
+    return json_response(representations.build_data_source_list(request.resource, page, limit))
 
 
 def list_data_sources(request: Request[PageQuery]) -> ApiResponse:
@@ -214,7 +221,7 @@ def list_data_sources(request: Request[PageQuery]) -> ApiResponse:
     registry, limit = request.context.registry, request.context.limits.select_page_size(request.query.limit)
     refresh_status(request)
     page = registry.list_resources(registry.locate(request.resource).holding.number, request.query.marker, limit)
-    return respond(representations.build_data_source_list(request.resource, page, limit))
+    return json_response(representations.build_data_source_list(request.resource, page, limit))
 
 
 def show_move_preview(request: Request[MoveQuery]) -> ApiResponse:
@@ -295,20 +302,20 @@ def read_audit_page(request: Request[NumberedPageQuery]) -> AuditPage:
 
 def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List the audit trail, newest first. Entries are kept after their tenant is purged."""
-    return respond(read_audit_page(request))
+    return json_response(read_audit_page(request))
 
 
 def show_root(request: Request[Query]) -> ApiResponse:
     """Show links to this endpoint's API descriptions."""
     links = {"openapi": OPENAPI_PATH, "wadl": WADL_PATH}
     if request.is_public:
-        return respond(ApiRoot(name="Tenant API", links=links))
-    return respond(ApiRoot(name="Tenant admin API", links={**links, "tenants": VERSION_PATH}))
+        return json_response(ApiRoot(name="Tenant API", links=links))
+    return json_response(ApiRoot(name="Tenant admin API", links={**links, "tenants": VERSION_PATH}))
 
 
 def show_health(request: Request[Query]) -> ApiResponse:
     """Check that the registry's database is available and has free space."""
-    return respond(Health(status=request.context.registry.database.check_health()))
+    return json_response(Health(status=request.context.registry.database.check_health()))
 
 
 def show_metrics(request: Request[Query]) -> ApiResponse:

@@ -92,9 +92,10 @@ def list_masked_values(response: ApiResponse) -> None:
         response.data = encode_json_body({**body, MASKED_FIELD: pointers})
 
 
-def respond(body: msgspec.Struct, status: int = 200, headers: HeaderLines = ()) -> ApiResponse:
-    """Return a JSON response."""
-    return ApiResponse(status, encode_body(body), headers)
+def respond_with_view(request: Request[Any], view: msgspec.Struct, *, is_fresh: bool = True) -> ApiResponse:
+    """Like ``respond_with_etag``, for a JSON response whose ETag is the hash of its body."""
+    body = encode_json_body(view)
+    return respond_with_etag(request, requests.compute_body_etag(body), lambda: body, is_fresh=is_fresh)
 
 
 def respond_conditionally(

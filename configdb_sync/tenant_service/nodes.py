@@ -10,12 +10,12 @@ from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.queries.node_values import NodeValuesPage
-from configdb_sync.infrastructure.web.requests import compute_body_etag, compute_etag
+from configdb_sync.infrastructure.web.requests import compute_etag
 from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.operations.status.views.nodes import NodeItem
 from configdb_sync.tenant_service.errors import explain_invalid_input
-from configdb_sync.tenant_service.messages import encode_body, respond_with_etag
+from configdb_sync.tenant_service.messages import encode_body, respond_with_etag, respond_with_view
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.parameters import PageQuery, RequiredText
 from configdb_sync.tenants.representations import Body, Count
@@ -65,21 +65,20 @@ def list_node_values(request: Request[NodeValuesQuery]) -> ApiResponse:
     documents, query, limits = request.context.documents, request.query, request.context.limits
     limit = limits.select_page_size(query.limit, limits.max_page_size)
 
-    def build_body() -> bytes:
+    def read_view() -> NodeValuesView:
         with explain_invalid_input(request.environment):
             page = documents.read_node_values(
                 request.environment, keys, roles=query.role, merge=query.merge, marker=query.marker, limit=limit
             )
-        return encode_body(_build_view(request.environment, query, page))
+        return _build_view(request.environment, query, page)
 
     with explain_invalid_input(request.environment):
         keys = {name: parse_key(name) for name in query.key}
     # The revision is read before the values. After a concurrent write, the next poll then fetches the values again.
     revision = documents.read_nodes_revision(request.environment)
     if revision is None:
-        body = build_body()
-        return respond_with_etag(request, compute_body_etag(body), lambda: body)
-    return respond_with_etag(request, compute_etag(revision, query, limit), build_body)
+        return respond_with_view(request, read_view())
+    return respond_with_etag(request, compute_etag(revision, query, limit), lambda: encode_body(read_view()))
 
 
 def _build_view(environment_id: int, query: NodeValuesQuery, page: NodeValuesPage) -> NodeValuesView:

@@ -15,11 +15,17 @@ from configdb_sync.core.overrides.report.managed_rules import ManagedRules, Rule
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error, quote_value
 from configdb_sync.infrastructure.web.requests import compute_body_etag
-from configdb_sync.infrastructure.web.responses import ApiResponse
+from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 from configdb_sync.tenant_service import rule_representations as bodies
 from configdb_sync.tenant_service.errors import explain_invalid_input
 from configdb_sync.tenant_service.handlers import build_request_change_info
-from configdb_sync.tenant_service.messages import encode_body, read_json, reject_body, respond, respond_with_etag
+from configdb_sync.tenant_service.messages import (
+    encode_body,
+    read_json,
+    reject_body,
+    respond_with_etag,
+    respond_with_view,
+)
 from configdb_sync.tenant_service.parameters import DeleteRulesQuery, PutRulesQuery
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.parameters import Query
@@ -30,8 +36,7 @@ from configdb_sync.tenants.rows import RegistryTransaction
 def list_rule_sets(request: Request[Query]) -> ApiResponse:
     """List the rule sets of an environment, including those that overrides files manage."""
     rule_sets = request.context.documents.read_rule_sets(request.environment)
-    body = encode_body(bodies.build_list(request.environment, rule_sets))
-    return respond_with_etag(request, compute_body_etag(body), lambda: body)
+    return respond_with_view(request, bodies.build_list(request.environment, rule_sets))
 
 
 def show_rule_set(request: Request[Query]) -> ApiResponse:
@@ -96,7 +101,7 @@ def _apply(
     requested = ManagedRules(result.statuses, [State.PENDING] if dry_run and result.value_changes else [])
     is_complete = dry_run or requested.state is RuleState.PENDING
     view = bodies.build_view(environment_id, name, requested if is_complete else _read_rule_set(request))
-    response = respond(bodies.build_change(view, result, dry_run=dry_run))
+    response = json_response(bodies.build_change(view, result, dry_run=dry_run))
     if view.overrides and not dry_run:
         response.set_etag(_compute_etag(request, requested.rules, view))
     return response

@@ -16,7 +16,7 @@ from configdb_sync.infrastructure.web.access import (
     hash_token,
 )
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
-from configdb_sync.infrastructure.web.requests import Environ
+from configdb_sync.infrastructure.web.requests import Environ, get_client_address
 
 
 class TokenBuckets:
@@ -85,7 +85,7 @@ class RateLimitedAccess:
 
     def authenticate(self, environ: Environ, resource: Any = None) -> Caller:
         """Return the caller. Raises ``HTTPError`` 429 in addition to the errors of the wrapped method."""
-        address = str(environ.get("REMOTE_ADDR") or "")
+        address = get_client_address(environ)
         token = get_request_token(environ) or get_basic_credentials(environ)
         cache_key = (address, hash_token(token or ""))
         with self._lock:

@@ -55,7 +55,7 @@ def get_target(environ: Environ) -> RequestTarget:
     raise http_error(500, "the WSGI server must provide the raw request target in RAW_URI or REQUEST_URI")
 
 
-def get_client_address(environ: Environ, *, behind_proxy: bool) -> str:
+def get_client_address(environ: Environ, *, behind_proxy: bool = False) -> str:
     """Return the client's address. Behind a proxy, this is the last X-Forwarded-For entry, which the proxy added."""
     forwarded_for = str(environ.get("HTTP_X_FORWARDED_FOR", "")).rpartition(",")[2].strip() if behind_proxy else ""
     return forwarded_for[:_MAX_ADDRESS_LENGTH] or str(environ.get("REMOTE_ADDR") or "")

@@ -2,11 +2,8 @@
 
 from typing import Any
 
-import msgspec
-
 from configdb_sync.infrastructure.web.errors import http_error
-from configdb_sync.infrastructure.web.requests import compute_body_etag
-from configdb_sync.infrastructure.web.responses import ApiResponse, encode_json_body
+from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.operations.status.parameters import (
     DocumentQuery,
     FindQuery,
@@ -19,7 +16,7 @@ from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.views import documents, environments, findings, matrix, nodes, overrides, runs
 from configdb_sync.operations.status.views.search import search_environment
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
-from configdb_sync.tenant_service.messages import respond_with_etag
+from configdb_sync.tenant_service.messages import respond_with_view
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.parameters import NumberedPageQuery, Query
 
@@ -32,66 +29,61 @@ def open_status_reader(request: Request[Any]) -> StatusReader:
     return StatusReader(context.registry, context.history, context.documents, context.drivers, context.limits)
 
 
-def _respond_with_view(request: Request[Any], view: msgspec.Struct, *, is_fresh: bool = True) -> ApiResponse:
-    body = encode_json_body(view)
-    return respond_with_etag(request, compute_body_etag(body), lambda: body, is_fresh=is_fresh)
-
-
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List all environments with their latest runs."""
-    return _respond_with_view(request, environments.list_environments(open_status_reader(request), request.query))
+    return respond_with_view(request, environments.list_environments(open_status_reader(request), request.query))
 
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Show the status of each node and data source."""
     result = matrix.get_matrix(open_status_reader(request), request.environment, request.query)
-    return _respond_with_view(request, result.view, is_fresh=result.is_fresh)
+    return respond_with_view(request, result.view, is_fresh=result.is_fresh)
 
 
 def show_node(request: Request[Query]) -> ApiResponse:
     """Show a node with its roles, files, overrides and recent changes."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, nodes.get_node(reader, request.environment, request.match.node))
+    return respond_with_view(request, nodes.get_node(reader, request.environment, request.match.node))
 
 
 def search(request: Request[FindQuery]) -> ApiResponse:
     """Search the names, roles and settings of all nodes. Secret values are not searched."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, search_environment(reader, request.environment, request.query))
+    return respond_with_view(request, search_environment(reader, request.environment, request.query))
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List an environment's runs, newest first."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, runs.list_runs(reader, request.environment, request.query))
+    return respond_with_view(request, runs.list_runs(reader, request.environment, request.query))
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
     """Show a run and what it did on each node."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, runs.get_run(reader, request.environment, request.match.run))
+    return respond_with_view(request, runs.get_run(reader, request.environment, request.match.run))
 
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """List an environment's rules and raw overrides with their states."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, overrides.list_overrides(reader, request.environment, request.query))
+    return respond_with_view(request, overrides.list_overrides(reader, request.environment, request.query))
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """List the open and the recently resolved problems that the watch command found."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, findings.list_findings(reader, request.environment, request.query))
+    return respond_with_view(request, findings.list_findings(reader, request.environment, request.query))
 
 
 def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
     """Show the value that Puppet reads for a key on a node, and where it comes from."""
     reader = open_status_reader(request)
-    return _respond_with_view(request, nodes.look_up_key(reader, request.environment, request.query))
+    return respond_with_view(request, nodes.look_up_key(reader, request.environment, request.query))
 
 
 def show_document(request: Request[DocumentQuery]) -> ApiResponse:
     """Show a data source's values, overrides and effective data at a level, or its version history."""
     reader = open_status_reader(request)
     get_view = documents.get_history if request.query.show == "history" else documents.get_layers
-    return _respond_with_view(request, get_view(reader, request.environment, request.data_source, request.query))
+    return respond_with_view(request, get_view(reader, request.environment, request.data_source, request.query))

@@ -12,7 +12,7 @@ from configdb_sync.basics.common.urls import is_loopback_host
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.web.access import Access, Caller, get_request_token
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
-from configdb_sync.infrastructure.web.requests import Environ, RequestTarget, parse_query, parse_target
+from configdb_sync.infrastructure.web.requests import Environ, RequestTarget, parse_target
 from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.operations.status.parameters import (
     DocumentQuery,
@@ -50,12 +50,6 @@ def redirect_from_root(environ: Environ, target: RequestTarget) -> None:
     is_browser = "text/html" in environ.get("HTTP_ACCEPT", "")
     if is_browser and list(target.segments) == [""] and environ["REQUEST_METHOD"] in {"GET", "HEAD"}:
         raise http_error(303, f"the status page is at {ROOT_URL}", ("Location", ROOT_URL))
-
-
-def parse_form_query(query: str | None, allowed_names: frozenset[str]) -> dict[str, str]:
-    """Parse a query as browsers submit it: a plus is a space, and empty fields count as omitted."""
-    parameters = parse_query(None if query is None else query.replace("+", "%20"), allowed_names)
-    return {name: value for name, value in parameters.items() if value}
 
 
 def authenticate(
@@ -115,7 +109,9 @@ def render_error(context: ServiceContext, environ: Environ, error: HTTPError, re
     return html_response(html.render("error.html", **variables), error.status, error.headers)
 
 
-def _render_page(request: Request[Any], template: str, view: msgspec.Struct | None, **variables: Any) -> ApiResponse:
+def _render_page(
+    request: Request[Any], template: str, view: msgspec.Struct | None, next_api_url: str | None = None, **variables: Any
+) -> ApiResponse:
     context, caller = request.context, request.caller
     user = "" if caller.name == "token" else caller.name
     defaults = {
@@ -125,6 +121,7 @@ def _render_page(request: Request[Any], template: str, view: msgspec.Struct | No
         "navigation": request.environ[_NAVIGATION_KEY],
         "links": Links(),
         "page_url": request.match.build_url(),
+        "more_url": _build_next_page_url(request, next_api_url),
         "query": dict.fromkeys(request.query.__struct_fields__, "") | request.query.to_parameters(),
     }
     return html_response(html.render(template, **(defaults | variables)))
@@ -144,23 +141,21 @@ def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     reader = open_status_reader(request)
     view = environments.list_environments(reader, request.query)
     node_states = {item.environment: matrix.count_node_states(reader, item.environment) for item in view.environments}
-    more_url = _build_next_page_url(request, view.environments_next)
-    return _render_page(request, "environments.html", view, node_states=node_states, more_url=more_url)
+    return _render_page(request, "environments.html", view, view.environments_next, node_states=node_states)
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
     """Render the list of active tenants, or the list of deleted tenants that can be recovered."""
     page = read_tenant_page(request)
-    more_url = _build_next_page_url(request, page.tenants_next)
     return _render_page(
-        request, "tenants.html", page, more_url=more_url, recoverable=request.query.recoverable == "true"
+        request, "tenants.html", page, page.tenants_next, recoverable=request.query.recoverable == "true"
     )
 
 
 def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render the audit trail."""
     page = read_audit_page(request)
-    return _render_page(request, "audit.html", page, more_url=_build_next_page_url(request, page.entries_next))
+    return _render_page(request, "audit.html", page, page.entries_next)
 
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
@@ -173,16 +168,15 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
         (result.cache_version, result.view.data_sources),
         lambda: html.render_matrix(result.view, Links()),
     )
-    more_url = _build_next_page_url(request, result.view.nodes_next)
     summaries = environments.list_environments(reader, NumberedPageQuery(), only_id=request.environment).environments
     return _render_page(
         request,
         "environment.html",
         result.view,
+        result.view.nodes_next,
         summary=next(iter(summaries), None),
         table=table,
         is_fresh=result.is_fresh,
-        more_url=more_url,
     )
 
 
@@ -195,14 +189,13 @@ def show_node(request: Request[Query]) -> ApiResponse:
 def search(request: Request[FindQuery]) -> ApiResponse:
     """Render the search form, with the matching nodes and keys."""
     view = search_environment(open_status_reader(request), request.environment, request.query)
-    return _render_page(request, "search.html", view, more_url=_build_next_page_url(request, view.keys_next))
+    return _render_page(request, "search.html", view, view.keys_next)
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render an environment's runs."""
     view = runs.list_runs(open_status_reader(request), request.environment, request.query)
-    more_url = _build_next_page_url(request, view.runs_next)
-    return _render_page(request, "runs.html", view, more_url=more_url)
+    return _render_page(request, "runs.html", view, view.runs_next)
 
 
 def show_run(request: Request[Query]) -> ApiResponse:
@@ -214,15 +207,13 @@ def show_run(request: Request[Query]) -> ApiResponse:
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """Render an environment's overrides."""
     view = overrides.list_overrides(open_status_reader(request), request.environment, request.query)
-    more_url = _build_next_page_url(request, view.overrides_next)
-    return _render_page(request, "overrides.html", view, more_url=more_url)
+    return _render_page(request, "overrides.html", view, view.overrides_next)
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """Render the problems that the ``watch`` command found."""
     view = findings.list_findings(open_status_reader(request), request.environment, request.query, by_cause=True)
-    more_url = _build_next_page_url(request, view.findings_next)
-    return _render_page(request, "findings.html", view, more_url=more_url)
+    return _render_page(request, "findings.html", view, view.findings_next)
 
 
 def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
@@ -253,8 +244,7 @@ def show_document(request: Request[DocumentQuery]) -> ApiResponse:
         ("overrides", "Override history", f"{level_url}&show=history&kind=overrides"),
         ("values", "Value history", f"{level_url}&show=history&kind=values"),
     ]
-    more_url = _build_next_page_url(request, next_api_url)
-    return _render_page(request, "document.html", view, tabs=tabs, current_tab=current_tab, more_url=more_url)
+    return _render_page(request, "document.html", view, next_api_url, tabs=tabs, current_tab=current_tab)
 
 
 def show_sign_in_form(request: Request[SignInQuery]) -> ApiResponse:

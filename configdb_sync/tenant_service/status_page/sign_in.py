@@ -16,7 +16,13 @@ from configdb_sync.basics.common.clock import Clock
 from configdb_sync.infrastructure.store import tenant_schema
 from configdb_sync.infrastructure.web.access import Caller
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
-from configdb_sync.infrastructure.web.requests import Environ, check_unique_names, get_media_type, read_body
+from configdb_sync.infrastructure.web.requests import (
+    Environ,
+    check_unique_names,
+    get_client_address,
+    get_media_type,
+    read_body,
+)
 from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import ROOT_URL, SIGN_IN_URL
@@ -91,7 +97,7 @@ class SignIn:
         return callers[0]
 
     def _authenticate_cookie(self, cookie: str, environ: Environ) -> Caller:
-        caller = self._sessions.authenticate(cookie, self._clock.now().timestamp(), _get_client_address(environ))
+        caller = self._sessions.authenticate(cookie, self._clock.now().timestamp(), get_client_address(environ))
         if self._revoked_sessions.contains(self._sessions.get_session_id(cookie)):
             raise build_unauthorized_error(SESSION_EXPIRED_MESSAGE)
         return caller
@@ -112,11 +118,11 @@ class SignIn:
         form = _read_form(environ)
         next_url = normalize_url(form.get("next", ""))
         try:
-            self._failures.reject_if_over_limit(_get_client_address(environ))
+            self._failures.reject_if_over_limit(get_client_address(environ))
             cookie = self._sessions.start_session(form, self._clock.now().timestamp())
         except HTTPError as error:
             if error.status == 401:
-                self._failures.record(_get_client_address(environ))
+                self._failures.record(get_client_address(environ))
             if error.status not in {401, 429, 503}:
                 raise
             return self.render_form(next_url, error)
@@ -126,7 +132,7 @@ class SignIn:
         """Revoke a session. If this raises an error, the cookie is still valid."""
         now = self._clock.now().timestamp()
         try:
-            expires_at = self._sessions.end_session(cookie, now, _get_client_address(environ))
+            expires_at = self._sessions.end_session(cookie, now, get_client_address(environ))
         except HTTPError as error:
             # Do not store invalid cookies, or anyone could fill the database with them.
             if error.status == 401:
@@ -216,10 +222,6 @@ class SignInFailures:
 
 def _redirect(url: str, *headers: tuple[str, str]) -> ApiResponse:
     return ApiResponse(303, headers=(("Location", url), *headers, *SECURITY_HEADERS))
-
-
-def _get_client_address(environ: Environ) -> str:
-    return str(environ.get("REMOTE_ADDR") or "")
 
 
 def _read_form(environ: Environ) -> dict[str, str]:
