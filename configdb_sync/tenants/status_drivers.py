@@ -16,7 +16,6 @@ import traceback
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
-from contextvars import copy_context
 from dataclasses import dataclass, replace
 from functools import cache, partial
 from importlib.metadata import entry_points
@@ -28,6 +27,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.private_files import has_trusted_owner
+from configdb_sync.basics.common.threads import start_thread
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBError, SettingsError
 from configdb_sync.infrastructure.store.database import Database
@@ -244,7 +244,7 @@ def load_drivers(names: Sequence[str], services: DriverServices) -> dict[str, St
                 f"status driver {name!r} is not installed",
                 hint=f"choose from: {', '.join(sorted(loaders))}; or unpack the driver's wheel into {DRIVER_DIRECTORY}",
             )
-        creation = _start_thread(partial(_create_driver, loaders[name], services))
+        creation = start_thread(partial(_create_driver, loaders[name], services))
         if failure := _wait_for_failure(creation, _LOAD_SECONDS):
             raise SettingsError(
                 f"status driver {name!r} cannot be loaded: {failure}",
@@ -363,27 +363,10 @@ class GuardedDriver:
                     replace(result, is_set_by_driver=is_changed and not isinstance(self._driver, SyncDriver))
                 )
 
-        polling = _start_thread(collect_results)
+        polling = start_thread(collect_results)
         polling.add_done_callback(lambda _: self._slots.release())
         failure = _wait_for_failure(polling, self.deadline)
         return list(results), failure
-
-
-def _start_thread[Result](function: Callable[[], Result]) -> Future[Result]:
-    """Call a function in a daemon thread. An executor's thread would keep the process alive if a driver hangs."""
-    future: Future[Result] = Future()
-
-    def run() -> None:
-        try:
-            future.set_result(function())
-        except BaseException as error:  # SystemExit is a failure too.
-            future.set_exception(error)
-
-    try:
-        threading.Thread(target=copy_context().run, args=(run,), daemon=True).start()
-    except RuntimeError as error:  # The process has reached its thread limit.
-        future.set_exception(error)
-    return future
 
 
 def _wait_for_failure(future: Future[Any], seconds: float) -> str | None:

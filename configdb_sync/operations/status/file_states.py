@@ -1,13 +1,13 @@
 """Compute the state of each file from its last sync, the open findings and the states of its overridden keys."""
 
 import logging
-import threading
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
-from concurrent.futures import Future
 from dataclasses import dataclass
+from functools import partial
 
 from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.threads import start_thread
 from configdb_sync.configdb.client.model import OverrideSummary
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
@@ -81,7 +81,8 @@ class ProgressReader:
                 [rule.is_expired(self.history.clock.now()) for rule in rule_set.rules],
             )
             key = ("key_states", environment_id)
-            future = cache.get_or_compute(key, cache_version, lambda: self._start_reading(environment_id))
+            read_states = partial(self.documents.list_key_states, environment_id)
+            future = cache.get_or_compute(key, cache_version, lambda: start_thread(read_states))
             try:
                 key_states = future.result(_BACKGROUND_WAIT_SECONDS if is_large and not self.always_wait else None)
             except TimeoutError:
@@ -109,19 +110,6 @@ class ProgressReader:
             return self.history.progress_cache.get_or_compute(("summaries", environment_id), period, fetch)
         except UnsupportedError:
             return None
-
-    def _start_reading(self, environment_id: int) -> Future[Sequence[KeyState]]:
-        future: Future[Sequence[KeyState]] = Future()
-
-        def read() -> None:
-            try:
-                future.set_result(self.documents.list_key_states(environment_id))
-            except Exception as error:
-                future.set_exception(error)
-
-        # Use a daemon thread, because an executor's thread would delay process exit.
-        threading.Thread(target=read, name="key states", daemon=True).start()
-        return future
 
 
 def compute_file_states(

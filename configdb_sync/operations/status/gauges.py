@@ -11,7 +11,6 @@ import sqlalchemy as sa
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RUNNING, RunStore
 from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, TENANTS
@@ -20,7 +19,7 @@ from configdb_sync.operations.findings.model import FindingKind
 from configdb_sync.operations.findings.store import DELETED, SKIPPED, FindingCounts, FindingStore, WatchRound
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.overview import summarize_nodes
-from configdb_sync.operations.status.publisher import publish_status
+from configdb_sync.operations.status.publisher import try_publish_status
 from configdb_sync.operations.status.queries import list_environments, read_node_matrix
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import Status
@@ -75,9 +74,7 @@ def render_gauges(database: Database, clock: Clock) -> bytes:
         def collect(self) -> Iterator[core.GaugeMetricFamily]:
             yield from families.values()
 
-    registry = core.CollectorRegistry()
-    registry.register(SnapshotCollector())
-    return exposition.generate_latest(registry)
+    return exposition.generate_latest(SnapshotCollector())
 
 
 def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[str], float]]:
@@ -128,8 +125,7 @@ def _iter_status_samples(
     history: StatusHistory, environment_id: int, labels: list[str]
 ) -> Iterator[tuple[str, list[str], float]]:
     """Yield an environment's status. It is updated first, because a sync that died could not do that."""
-    with OptionalSteps().attempt(Step.STATUS):
-        publish_status(history, environment_id)
+    try_publish_status(history, environment_id)
     page = history.database.read(lambda connection: list_environments(connection, None, 1, environment_id))
     for current_status, _ in (environment.status for environment in page.items):
         if current_status is not None:

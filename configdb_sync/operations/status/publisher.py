@@ -79,14 +79,16 @@ def publish_status(history: StatusHistory, environment_id: int) -> None:
         registry.set_status(change, environment_id, updates, decision.run_id, decided_names=updates)
 
 
-def publish_all_statuses(history: StatusHistory) -> None:
-    """Update all synced environments, because nobody pushes the status when a rule expires or a sync dies.
+def try_publish_status(history: StatusHistory, environment_id: int) -> None:
+    """Like ``publish_status``, but if the status cannot be stored, the failure is logged and the old status remains."""
+    with OptionalSteps().attempt(Step.STATUS):
+        publish_status(history, environment_id)
 
-    If a status cannot be stored, the failure is logged and the old status remains.
-    """
+
+def publish_all_statuses(history: StatusHistory) -> None:
+    """Update all synced environments, because nobody pushes the status when a rule expires or a sync dies."""
     for environment_id in history.runs.list_environments():
-        with OptionalSteps().attempt(Step.STATUS):
-            publish_status(history, environment_id)
+        try_publish_status(history, environment_id)
 
 
 def _is_outdated(resource: Resource, update: StatusUpdate, run_id: str | None) -> bool:

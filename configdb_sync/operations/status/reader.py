@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from configdb_sync.basics.common.clock import Clock, SystemClock
-from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import NotFoundError
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix
@@ -17,7 +16,7 @@ from configdb_sync.operations.status import queries
 from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.history import StatusHistory
-from configdb_sync.operations.status.publisher import publish_status
+from configdb_sync.operations.status.publisher import try_publish_status
 from configdb_sync.operations.status.queries import SourceOwner
 from configdb_sync.tenants.parameters import PageLimits
 from configdb_sync.tenants.paths import ResourcePath
@@ -78,8 +77,7 @@ class StatusReader:
     def refresh_status(self, environment_id: int) -> bool:
         """Refresh the environment's status from the status drivers, and return whether all drivers responded."""
         if self.drivers is None:
-            with OptionalSteps().attempt(Step.STATUS):
-                publish_status(self.history, environment_id)
+            try_publish_status(self.history, environment_id)
             return True
         owner_ids = self._list_owner_ids(environment_id)
         # Build a list, so that all() cannot stop before every tenant has been refreshed.

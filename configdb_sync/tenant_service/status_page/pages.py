@@ -140,7 +140,7 @@ def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render all environments."""
     reader = open_status_reader(request)
     view = environments.list_environments(reader, request.query)
-    node_states = {item.environment: matrix.count_node_states(reader, item.environment) for item in view.environments}
+    node_states = {item.environment: matrix.read_files(reader, item.environment) for item in view.environments}
     return _render_page(request, "environments.html", view, view.environments_next, node_states=node_states)
 
 

@@ -27,7 +27,7 @@ from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render.html import get_jinja_environment
 from configdb_sync.operations.status.render.links import Links
 from configdb_sync.operations.status.views.documents import get_history, get_layers
-from configdb_sync.operations.status.views.matrix import count_node_states, get_matrix
+from configdb_sync.operations.status.views.matrix import get_matrix, read_files
 from configdb_sync.operations.status.views.nodes import get_node
 from configdb_sync.operations.status.views.overrides import list_overrides
 from tests.operations.status.conftest import CLOUD
@@ -116,7 +116,7 @@ def test_files_of_a_missing_node_are_not_current(cloud: WatchedCloud) -> None:
     shutil.rmtree(cloud.nodes / "node-3")
     cloud.run("sync")
     cloud.run("override", "set", "max_overflow=40", "--role", "compute")
-    assert count_node_states(cloud.reader, 1).counts["pending"] == 1
+    assert read_files(cloud.reader, 1).node_state_counts["pending"] == 1
     assert cloud.list_unfinished_files().get("3/globals") == "unknown"
 
 
@@ -178,7 +178,7 @@ def test_files_are_unknown_until_the_overrides_have_been_read(
         return list_key_states(api, environment_id)
 
     monkeypatch.setattr(ServiceApi, "list_key_states", fail_and_then_block)
-    assert count_node_states(cloud.reader, 1).counts["current"] == 0
+    assert read_files(cloud.reader, 1).node_state_counts["current"] == 0
     monkeypatch.setattr(file_states, "MAX_AWAITED_NODES", 2)
     try:
         assert set(cloud.list_unfinished_files().values()) == {"unknown"}

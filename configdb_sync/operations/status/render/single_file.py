@@ -15,7 +15,7 @@ from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, format_level
 from configdb_sync.operations.status.views.documents import LayersView, VersionItem, get_history, get_layers
 from configdb_sync.operations.status.views.environments import EnvironmentStatus
-from configdb_sync.operations.status.views.matrix import MatrixView, NodeStates, get_matrix
+from configdb_sync.operations.status.views.matrix import MatrixView, get_matrix
 from configdb_sync.operations.status.views.overrides import OverridePage, list_overrides
 from configdb_sync.operations.status.views.runs import RunItem, list_runs
 from configdb_sync.tenants.errors import ResourceNotFoundError
@@ -95,13 +95,10 @@ def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentS
         format_environment_title(item.environment, item.name): links.environment(item.environment)
         for item in environments
     }
-    matrices = [section.matrix for section in sections]
     variables = html.build_base_context(now) | {
         "policy": html.build_security_policy(is_served_over_http=False),
         "navigation": Navigation(anchors),
-        "node_states": {
-            matrix.environment: NodeStates(matrix.node_state_counts, matrix.deployments) for matrix in matrices
-        },
+        "node_states": {section.matrix.environment: section.matrix for section in sections},
     }
     return html.render("file.html", **variables, environments=environments, links=links, sections=sections)
 

@@ -114,14 +114,6 @@ class MatrixResult:
 
 
 @dataclass(frozen=True)
-class NodeStates:
-    """The number of nodes in each state, and the deployment states that occur among the synced keys."""
-
-    counts: dict[str, int]
-    deployments: tuple[DeploymentState, ...]
-
-
-@dataclass(frozen=True)
 class EnvironmentFiles:
     """Cached file states for an environment. ``cache_version`` changes whenever another field may have changed."""
 
@@ -177,12 +169,6 @@ def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) ->
         nodes_next=build_next_page_url(f"{build_environment_url(environment_id)}/matrix", query, next_marker),
     )
     return MatrixResult(view, is_fresh, (files.cache_version, limit, query))
-
-
-def count_node_states(reader: StatusReader, environment_id: int) -> NodeStates:
-    """Return the number of nodes in each state. ``get_matrix`` reports the same numbers."""
-    files = read_files(reader, environment_id)
-    return NodeStates(files.node_state_counts, files.deployments)
 
 
 def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False) -> EnvironmentFiles:

@@ -172,27 +172,17 @@ def _build_run_view(
         )
         for node in node_results
     ]
-    view = RunView(
+    node_reports = () if report is None else report.nodes
+    return RunView(
         **msgspec.structs.asdict(run),
         nodes=node_items,
-        fatal_error=None,
-        problems=[],
-        unsafe_changes=[],
-        unsafe_digest=None,
-        unattempted_nodes=[],
-    )
-    if report is None:
-        return view
-    unsafe_changes = []
-    for node in report.nodes:
-        unsafe_changes += [
-            UnsafeChangeItem(**msgspec.structs.asdict(change), node=node.node) for change in node.unsafe_changes
-        ]
-    return msgspec.structs.replace(
-        view,
-        fatal_error=report.fatal_error,
-        problems=[problem for node in report.nodes for problem in node.problems],
-        unsafe_changes=unsafe_changes,
-        unsafe_digest=report.unsafe_digest,
-        unattempted_nodes=report.unattempted_nodes,
+        fatal_error=None if report is None else report.fatal_error,
+        problems=[problem for node in node_reports for problem in node.problems],
+        unsafe_changes=[
+            UnsafeChangeItem(**msgspec.structs.asdict(change), node=node.node)
+            for node in node_reports
+            for change in node.unsafe_changes
+        ],
+        unsafe_digest=None if report is None else report.unsafe_digest,
+        unattempted_nodes=[] if report is None else report.unattempted_nodes,
     )
