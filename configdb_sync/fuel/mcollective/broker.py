@@ -2,7 +2,6 @@
 
 import logging
 import re
-import socket
 import ssl
 import threading
 from collections.abc import Iterator
@@ -127,7 +126,6 @@ class BrokerConnection:
     def _open_transport(self) -> PollingTransport:
         """Connect to the broker, start TLS if it is configured, and return the transport. Does not log in."""
         phase = "connect"
-        sock: socket.socket | None = None
         try:
             sock = transport.connect(self.host, self._deadline, self._clock)
             if self.host.tls is not None:
@@ -143,9 +141,6 @@ class BrokerConnection:
             ) from error
         except OSError as error:
             raise self._build_unreachable_error(phase, sanitize_line(str(error.strerror or error))) from error
-        finally:
-            if sock is not None and phase == "handshake" and not isinstance(sock, ssl.SSLSocket):
-                sock.close()
         limits = self._settings.limits
         return PollingTransport(sock, self._settings.vhost, self._inbox, limits, self._clock)
 

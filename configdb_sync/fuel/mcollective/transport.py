@@ -69,22 +69,12 @@ def connect(host: BrokerHost, deadline: float, clock: MonotonicClock) -> socket.
 def start_tls(sock: socket.socket, host: BrokerHost, deadline: float, clock: MonotonicClock) -> ssl.SSLSocket:
     """Perform the TLS handshake and return the wrapped socket. Raises ``OSError``, including ``ssl.SSLError``."""
     assert host.tls is not None
-    tls_socket = create_tls_context(host.tls).wrap_socket(
-        sock, server_hostname=host.name, do_handshake_on_connect=False
-    )
-    try:
-        while True:
-            try:
-                tls_socket.do_handshake()
-            except (ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
-                event = select.POLLIN if isinstance(error, ssl.SSLWantReadError) else select.POLLOUT
-                if not _wait_until_ready(tls_socket, event, deadline - clock()):
-                    raise TimeoutError("timed out") from None
-            else:
-                return tls_socket
-    except BaseException:
-        tls_socket.close()
-        raise
+    with sock:  # Wrapping detaches the socket, so this closes it only if the TLS settings cannot be loaded.
+        context = create_tls_context(host.tls)
+        sock.settimeout(max(deadline - clock(), 0.001))  # The timeout covers the whole handshake.
+        tls_socket = context.wrap_socket(sock, server_hostname=host.name)
+    tls_socket.setblocking(False)
+    return tls_socket
 
 
 def create_tls_context(tls: BrokerTLS) -> ssl.SSLContext:
