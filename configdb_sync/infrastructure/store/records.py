@@ -18,7 +18,7 @@ import threading
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 import sqlalchemy as sa
@@ -154,10 +154,8 @@ class _StoredRecord(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=Tr
 
 def encode_record(record: Record) -> bytes:
     """Serialize a sync record for storage."""
-    stored_record = _StoredRecord(
-        values_digest=record.values_digest,
-        file_digests=record.file_digests,
-        overridden={
+    encoded_fields: dict[str, Any] = {
+        "overridden": {
             key: _StoredKey(
                 _encode_value(overridden_key.node_value),
                 list(map(_encode_value, overridden_key.written_values)),
@@ -165,16 +163,11 @@ def encode_record(record: Record) -> bytes:
             )
             for key, overridden_key in record.overridden.items()
         },
-        original_texts={key: _encode_original_text(original) for key, original in record.original_texts.items()},
-        marks=dict(record.marks),
-        created=record.created,
-        ambiguous_keys=record.ambiguous_keys,
-        restored=record.restored,
-        awaits_regeneration=record.awaits_regeneration,
-        has_kept_changes=record.has_kept_changes,
-        values_before_edits=[(path, _encode_value(value)) for path, value in record.values_before_edits.items()],
-    )
-    fields = msgspec.to_builtins(stored_record, builtin_types=[bytes])
+        "original_texts": {key: _encode_original_text(original) for key, original in record.original_texts.items()},
+        "marks": dict(record.marks),
+        "values_before_edits": [(path, _encode_value(value)) for path, value in record.values_before_edits.items()],
+    }
+    fields = msgspec.to_builtins(_StoredRecord(**vars(record) | encoded_fields), builtin_types=[bytes])
     canonical_json = "".join(_dump_in_parts(fields, sort_keys=True))
     return compress_parts(_dump_in_parts(add_checksum(fields, canonical_json), sort_keys=False))
 
@@ -215,10 +208,8 @@ def decode_record(body: bytes) -> Record:
 
 
 def _build_record(stored_record: _StoredRecord) -> Record:
-    return Record(
-        values_digest=stored_record.values_digest,
-        file_digests=stored_record.file_digests,
-        overridden={
+    decoded_fields: dict[str, Any] = {
+        "overridden": {
             key: OverriddenKey(
                 _decode_value(stored_key.node_value),
                 tuple(map(_decode_value, stored_key.written_values)),
@@ -226,15 +217,10 @@ def _build_record(stored_record: _StoredRecord) -> Record:
             )
             for key, stored_key in stored_record.overridden.items()
         },
-        original_texts={key: _decode_original_text(fields) for key, fields in stored_record.original_texts.items()},
-        marks=stored_record.marks,
-        created=stored_record.created,
-        ambiguous_keys=stored_record.ambiguous_keys,
-        restored=stored_record.restored,
-        awaits_regeneration=stored_record.awaits_regeneration,
-        has_kept_changes=stored_record.has_kept_changes,
-        values_before_edits={path: _decode_value(value) for path, value in stored_record.values_before_edits},
-    )
+        "original_texts": {key: _decode_original_text(fields) for key, fields in stored_record.original_texts.items()},
+        "values_before_edits": {path: _decode_value(value) for path, value in stored_record.values_before_edits},
+    }
+    return Record(**msgspec.structs.asdict(stored_record) | decoded_fields)
 
 
 def _encode_original_text(original: OriginalText) -> list[str | _PackedValue]:
