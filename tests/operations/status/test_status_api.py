@@ -126,9 +126,9 @@ def test_matrix_is_cached_until_the_data_changes(
 )
 def test_node_levels_fall_back_to_the_settings(levels: tuple[tuple[str, str], ...], expected: object) -> None:
     status_history = create_history(None, levels)
-    assert (
-        status_history.get_addresses(5, get_client=None, cache_version=None).resolve_node("7", "node-7.x") == expected
-    )
+    get_client = Mock(side_effect=UnavailableError("ConfigDB is unavailable"))
+    addresses = status_history.get_addresses(5, get_client, cache_version=None)
+    assert addresses.resolve_node("7", "node-7.x") == expected
 
 
 def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusReader, database: Database) -> None:
