@@ -130,19 +130,17 @@ def log_usage(entry: UsageEntry) -> None:
     _LOG.info("%s", msgspec.json.encode(entry).decode())
 
 
-def summarize_usage(
-    paths: Iterable[Path], since: str | None = None, until: str | None = None, *, now: datetime | None = None
-) -> UsageReport:
+def summarize_usage(paths: Iterable[Path], since: str | None = None, until: str | None = None) -> UsageReport:
     """Sum the usage entries in a period by tenant.
 
     The period includes ``since`` and excludes ``until``. Each bound is an ISO 8601 time in UTC, a prefix such as
-    ``2026-11``, or a duration such as ``7d``, which is counted back from ``now``.
+    ``2026-11``, or a duration such as ``7d``, which is counted back from the current time.
 
     Raises:
         SettingsError: A time is invalid, the period is empty, or a file cannot be read.
         NewerFormatError: A newer version of configdb-sync wrote the log.
     """
-    now = now or SystemClock().now()
+    now = SystemClock().now()
     start = None if since is None else _parse_bound(since, "`since`", now)
     end = None if until is None else _parse_bound(until, "`until`", now)
     if start is not None and end is not None and start >= end:

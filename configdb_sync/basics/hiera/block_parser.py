@@ -114,9 +114,9 @@ class KeyEntry:
     marks: Json
 
     @classmethod
-    def from_value(cls, key: str, value: Json, marks: Json = None) -> KeyEntry:
+    def from_value(cls, key: str, value: Json) -> KeyEntry:
         """Build the entry for a JSON value."""
-        return _serialize_child(key, value).to_key_entry(marks)
+        return _serialize_child(key, value).to_key_entry()
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,17 +23,16 @@ from configdb_sync.basics.common.urls import REDIRECT_STATUSES, get_https_origin
 class _DeadlineReader(io.RawIOBase):
     """Reads from a socket, but never waits beyond a deadline."""
 
-    def __init__(self, sock: socket.socket, raw_stream: Any, deadline: float, clock: Callable[[], float]) -> None:
+    def __init__(self, sock: socket.socket, raw_stream: Any, deadline: float) -> None:
         self._sock = sock
         self._raw_stream = raw_stream
         self._deadline = deadline
-        self._clock = clock
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int | None:
-        remaining_seconds = self._deadline - self._clock()
+        remaining_seconds = self._deadline - time.monotonic()
         if remaining_seconds <= 0:
             raise TimeoutError("the response did not arrive before the deadline")
         timeout = self._sock.gettimeout()
@@ -52,13 +51,12 @@ class _DeadlineConnection:
     """A mixin for urllib3's connection classes that starts the deadline when a request is sent."""
 
     total: float
-    clock: Callable[[], float]
     sock: socket.socket | None
     connect: Callable[[], None]
     _deadline: float = float("inf")
 
     def putrequest(self, *args: Any, **options: Any) -> None:
-        self._deadline = self.clock() + self.total
+        self._deadline = time.monotonic() + self.total
         super().putrequest(*args, **options)  # type: ignore[misc]
 
     def send(self, data: Any) -> None:
@@ -67,13 +65,13 @@ class _DeadlineConnection:
         if self.sock is None:
             self.connect()
         if self.sock is not None:
-            self.sock.settimeout(max(self._deadline - self.clock(), 0.001))
+            self.sock.settimeout(max(self._deadline - time.monotonic(), 0.001))
         super().send(data)  # type: ignore[misc]
 
     def response_class(self, sock: socket.socket, **options: Any) -> HTTPResponse:
         response = HTTPResponse(sock, **options)
         raw_stream = response.fp.detach()
-        response.fp = io.BufferedReader(_DeadlineReader(sock, raw_stream, self._deadline, self.clock), 64 * 1024)
+        response.fp = io.BufferedReader(_DeadlineReader(sock, raw_stream, self._deadline), 64 * 1024)
         return response
 
 
@@ -83,16 +81,8 @@ class DeadlineAdapter(HTTPAdapter):
     With ``ignore_hostname``, a trusted certificate is accepted even if it was issued for another host.
     """
 
-    def __init__(
-        self,
-        total: float,
-        connections: int,
-        clock: Callable[[], float] = time.monotonic,
-        *,
-        ignore_hostname: bool = False,
-    ) -> None:
+    def __init__(self, total: float, connections: int, *, ignore_hostname: bool = False) -> None:
         self._total_timeout = total
-        self._clock = clock
         self._tls_options: dict[str, Any] = {"assert_hostname": False} if ignore_hostname else {}
         super().__init__(pool_connections=1, pool_maxsize=connections, pool_block=False, max_retries=0)
 
@@ -109,7 +99,7 @@ class DeadlineAdapter(HTTPAdapter):
         return manager
 
     def _build_pool_classes(self) -> dict[str, type[HTTPConnectionPool]]:
-        attributes = {"total": self._total_timeout, "clock": staticmethod(self._clock)}
+        attributes = {"total": self._total_timeout}
         http_connection = type("DeadlineHTTPConnection", (_DeadlineConnection, HTTPConnection), attributes)
         https_connection = type("DeadlineHTTPSConnection", (_DeadlineConnection, HTTPSConnection), attributes)
         return {
