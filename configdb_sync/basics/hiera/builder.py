@@ -303,10 +303,8 @@ class _ValueBuilder:
             elif isinstance(value, dict):
                 mapping.update(value)
             elif isinstance(value, list) and all(isinstance(item, dict) for item in value):
-                merged_items: dict[Any, Value] = {}
                 for item in reversed(value):
-                    merged_items.update(item)
-                mapping.update(merged_items)
+                    mapping.update(item)
             else:
                 mapping[MERGE.text] = value
         return mapping

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from configdb_sync.basics.common.jsonvalues import MAX_DEPTH, Json
+from configdb_sync.basics.common.jsonvalues import MAX_DEPTH, Json, is_valid_unicode
 from configdb_sync.basics.hiera.builder import Value
 from configdb_sync.basics.hiera.errors import UnreadableDocumentError, build_document_error, format_error_path
 from configdb_sync.basics.hiera.scalars import RubyScalar, ScalarError, check_integer, resolve
@@ -248,11 +248,8 @@ def _check_scalar_serializable(value: Json, path: list[object]) -> None:
 def _check_string_serializable(text: str, path: list[object]) -> None:
     if "\0" in text:
         raise _build_value_error("the value or key contains a NUL character", path)
-    if not text.isascii():
-        try:
-            text.encode("utf-8")
-        except UnicodeEncodeError:
-            raise _build_value_error("the value or key contains an unpaired surrogate", path) from None
+    if not text.isascii() and not is_valid_unicode(text):
+        raise _build_value_error("the value or key contains an unpaired surrogate", path)
 
 
 def _build_value_error(reason: str, path: list[object]) -> UnreadableDocumentError:

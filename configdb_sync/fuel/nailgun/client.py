@@ -10,6 +10,7 @@ Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, an e
 import dataclasses
 import json
 from collections.abc import Callable, Collection, Mapping, Sequence
+from itertools import batched
 from urllib.parse import urlencode
 
 from configdb_sync.basics.common import urls
@@ -147,9 +148,7 @@ class NailgunClient:
         Raises:
             NailgunResponseError: The second request returned additional nodes, or a 404.
         """
-        listed_ids = self.connection.get("/api/nodes", lambda body: model.parse_node_ids(body, env))
-        if listed_ids is None:
-            raise NailgunResponseError(f"GET {self.url}/api/nodes returned 404", hint=ADDRESS_HINT)
+        listed_ids = self.connection.get_required("/api/nodes", lambda body: model.parse_node_ids(body, env))
         if other_ids := sorted(listed_ids.difference(node_ids)):
             raise NailgunResponseError(
                 f"Nailgun returned two different node lists for environment {env}: only the second includes"
@@ -296,8 +295,7 @@ class NailgunClient:
         if tasks and len(task_filter := ",".join(sorted(tasks))) <= _MAX_TASK_FILTER_LENGTH:
             query["tasks_names"] = task_filter
         node_ids, runs = sorted(set(nodes)), list[TaskRun]()
-        for start in range(0, len(node_ids), _HISTORY_BATCH_SIZE):
-            batch = node_ids[start : start + _HISTORY_BATCH_SIZE]
+        for batch in batched(node_ids, _HISTORY_BATCH_SIZE, strict=False):
             batch_query = urlencode({"nodes": ",".join(batch), **query}, safe=",")
             path = f"/api/transactions/{owner.id}/deployment_history?{batch_query}"
             batch_runs = self.connection.get(path, transactions.parse_task_runs) or ()

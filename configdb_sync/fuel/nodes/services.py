@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
+from itertools import batched
 from typing import Any
 
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
@@ -86,12 +87,12 @@ class NodeServices:
 
     def check_health(self, node_ids: Collection[str]) -> dict[str, HealthSample | NodeError]:
         """Run all the checks of ``health.CHECKS``, with one request per node."""
-        ordered_ids, timeout = list(node_ids), max(self.timeout, _MIN_CHECK_TIMEOUT_SECONDS)
+        timeout = max(self.timeout, _MIN_CHECK_TIMEOUT_SECONDS)
         samples: dict[str, HealthSample | NodeError] = {}
-        for start in range(0, len(ordered_ids), _HEALTH_BATCH_SIZE):
+        for batch in batched(node_ids, _HEALTH_BATCH_SIZE, strict=False):
             arguments = {
                 node_id: _build_check_arguments({check.name: check.get_arguments(node_id) for check in CHECKS})
-                for node_id in ordered_ids[start : start + _HEALTH_BATCH_SIZE]
+                for node_id in batch
             }
             samples |= self._run("health", arguments, _parse_health, timeout)
         return samples

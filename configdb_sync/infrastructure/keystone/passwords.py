@@ -34,13 +34,9 @@ def log_in(environ: Mapping[str, str]) -> str:
 
     Raises ``AccessError`` or ``SettingsError`` if they are wrong, and another ``ConfigDBError`` if Keystone fails.
     """
-    return _create_login(environ, TransferLimits(read=10.0, total=20.0)).get_token()
+    return authentication.create_keystone_session(environ, limits=TransferLimits(read=10.0, total=20.0)).get_token()
 
 
 def revoke(environ: Mapping[str, str], token: str) -> None:
     """Revoke a token in the Keystone that the ``OS_*`` variables point to."""
-    _create_login(environ, TransferLimits(read=5.0, total=10.0)).revoke(token)
-
-
-def _create_login(environ: Mapping[str, str], limits: TransferLimits) -> authentication.KeystoneSession:
-    return authentication.create_keystone_session(environ, limits=limits)
+    authentication.create_keystone_session(environ, limits=TransferLimits(read=5.0, total=10.0)).revoke(token)

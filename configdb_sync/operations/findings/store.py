@@ -10,6 +10,7 @@ rows, so they are intact after the next upgrade, and adding a kind does not requ
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from itertools import batched
 from typing import Any, NamedTuple
 
 import msgspec
@@ -205,10 +206,7 @@ class FindingStore:
         rounds = [
             WatchRound(**{name: _decode_round_column(name, value) for name, value in row.items()}) for row in rows
         ]
-        return {
-            watch_round.environment: watch_round
-            for watch_round in sorted(rounds, key=lambda watch_round: watch_round.environment)
-        }
+        return {watch_round.environment: watch_round for watch_round in rounds}
 
     def list_deleted(self) -> dict[int, str]:
         """Return the state of each environment that was deleted in Fuel.
@@ -234,7 +232,7 @@ _SELECT_FINDINGS = (
     .outerjoin(FINDING_CHANGES, FINDINGS.c.id == FINDING_CHANGES.c.finding)
     .where(_IS_KNOWN)
 )
-_SELECT_ROUNDS = sa.select(WATCH_ROUNDS)
+_SELECT_ROUNDS = sa.select(WATCH_ROUNDS).order_by(WATCH_ROUNDS.c.environment)
 _ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
 _ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed"})
 
@@ -281,10 +279,8 @@ def _row_to_finding(row: Any) -> StoredFinding:
 
 def _save_details(connection: Connection, findings_by_id: Mapping[str, Finding]) -> None:
     """Store the details of the given findings, and delete the rows left over from deleted findings."""
-    finding_ids = list(findings_by_id)
-    for start in range(0, len(finding_ids), _BATCH_SIZE):
-        in_batch = FINDING_CHANGES.c.finding.in_(finding_ids[start : start + _BATCH_SIZE])
-        connection.execute(sa.delete(FINDING_CHANGES).where(in_batch))
+    for batch in batched(findings_by_id, _BATCH_SIZE, strict=False):
+        connection.execute(sa.delete(FINDING_CHANGES).where(FINDING_CHANGES.c.finding.in_(batch)))
     rows = [
         {"finding": finding_id, "body": compress_json(body)}
         for finding_id, finding in findings_by_id.items()
@@ -297,6 +293,5 @@ def _save_details(connection: Connection, findings_by_id: Mapping[str, Finding])
 
 
 def _update_findings(connection: Connection, finding_ids: list[str], **values: Any) -> None:
-    for start in range(0, len(finding_ids), _BATCH_SIZE):
-        in_batch = FINDINGS.c.id.in_(finding_ids[start : start + _BATCH_SIZE])
-        connection.execute(sa.update(FINDINGS).where(in_batch).values(**values))
+    for batch in batched(finding_ids, _BATCH_SIZE, strict=False):
+        connection.execute(sa.update(FINDINGS).where(FINDINGS.c.id.in_(batch)).values(**values))
