@@ -231,10 +231,8 @@ def _restore_edited_keys(
     return restored_texts
 
 
-def _render_with_restored_keys(file_text: FileText | None, texts_by_key: Mapping[str, str]) -> str | None:
+def _render_with_restored_keys(file_text: FileText, texts_by_key: Mapping[str, str]) -> str | None:
     """Return a file's text with the given key texts restored, or None if a key is missing."""
-    if file_text is None:
-        return None
     indexes_by_key = {key: file_text.find_section_indexes(key) for key in texts_by_key}
     if not all(indexes_by_key.values()):
         return None
