@@ -91,11 +91,11 @@ def update_component(request: ConfigDBRequest, component_id: int) -> ApiResponse
     If the request lists a definition that belongs to another component, the definition is moved to this component with
     its documents. Definitions that are missing from the new list are deleted with their documents.
     """
-    with request.prefer_not_found(lambda connection: _check_component_exists(connection, component_id)):
+    with request.prefer_not_found(lambda connection: _get_component(connection, component_id)):
         body = convert_body(request.read_json(), ComponentUpdate)
 
     def apply_changes(connection: Connection) -> None:
-        _check_component_exists(connection, component_id)
+        _get_component(connection, component_id)
         if body.name is not UNSET:
             connection.execute(update(_COMPONENTS).where(_COMPONENTS.c.id == component_id).values(name=str(body.name)))
         if body.resource_definitions is not None:
@@ -124,9 +124,7 @@ def delete_empty_component(request: ConfigDBRequest, component_id: int) -> ApiRe
     """
 
     def delete_if_empty(connection: Connection) -> None:
-        _check_component_exists(connection, component_id)
-        first_definition = select(_DEFINITIONS.c.id).where(_DEFINITIONS.c.component_id == component_id).limit(1)
-        if connection.execute(first_definition).first() is not None:
+        if _get_component(connection, component_id).resource_definitions:
             raise DataConflictError(f"component {component_id} still has resource definitions")
         connection.execute(delete(_COMPONENTS).where(_COMPONENTS.c.id == component_id))
 
@@ -170,12 +168,6 @@ def _get_component(connection: Connection, component_id: int) -> ComponentRespon
     if not components:
         raise build_not_found_error("component", component_id)
     return components[0]
-
-
-def _check_component_exists(connection: Connection, component_id: int) -> None:
-    query = select(_COMPONENTS.c.id).where(_COMPONENTS.c.id == component_id)
-    if not is_valid_id(component_id) or connection.execute(query).first() is None:
-        raise build_not_found_error("component", component_id)
 
 
 def list_definitions(request: ConfigDBRequest) -> ApiResponse:

@@ -25,7 +25,14 @@ from configdb_sync.configdb.server.contents import (
     unpack_content,
     unpack_digests,
 )
-from configdb_sync.configdb.server.document_paths import ROOT, DocumentLocation, DocumentPath, Kind, lock_document
+from configdb_sync.configdb.server.document_paths import (
+    ROOT,
+    DocumentLocation,
+    DocumentPath,
+    Kind,
+    lock_document,
+    read_document_row,
+)
 from configdb_sync.configdb.server.errors import StaleETagError
 from configdb_sync.configdb.server.messages import Authorship, ConfigDBRequest
 from configdb_sync.infrastructure.store.database import get_dialect_insert
@@ -79,10 +86,6 @@ class DocumentPair:
             StoredDocument(row.overrides_version, row.overrides_digest, row.overrides_version_id),
         )
 
-    def get(self, kind: Kind) -> StoredDocument:
-        """Return the values or the overrides."""
-        return self.values if kind == "values" else self.overrides
-
 
 def build_level_conditions(depth: int) -> tuple[Any, ...]:
     """Return the WHERE conditions that select the documents at one ConfigDB level.
@@ -115,20 +118,15 @@ def _build_chain_query(level_count: int) -> sa.CompoundSelect[Any]:
     return sa.union_all(*(query.where(*build_level_conditions(depth), has_definition) for depth in range(level_count)))
 
 
+def read_document(connection: Connection, environment_id: int, path: DocumentPath) -> StoredDocument:
+    """Return the current version of the document at ``path``. See ``locate_document`` for the errors."""
+    row = read_document_row(connection, environment_id, path)
+    return StoredDocument() if row.id is None else StoredDocument(row.version, row.digest, row.version_id)
+
+
 def read_chain(connection: Connection, location: DocumentLocation) -> list[DocumentPair]:
     """Return the documents from the root down to ``location``. Levels without documents get an empty pair."""
-    return _read_pairs(connection, location, [ROOT, *location.levels])
-
-
-def read_pair(connection: Connection, location: DocumentLocation) -> DocumentPair:
-    """Return the values and overrides at ``location``."""
-    [pair] = _read_pairs(connection, location, [location.last_level])
-    return pair
-
-
-def _read_pairs(
-    connection: Connection, location: DocumentLocation, levels: Sequence[tuple[str, str]]
-) -> list[DocumentPair]:
+    levels = [ROOT, *location.levels]
     parameters = {**build_chain_parameters(location.environment_id, levels), "definition": location.definition_id}
     rows = connection.execute(_build_chain_query(len(levels)), parameters).all()
     pairs_by_level = {(row.level, row.level_value): DocumentPair.from_row(row) for row in rows}

@@ -23,7 +23,6 @@ from configdb_sync.configdb.server.document_paths import (
     Kind,
     check_levels,
     locate_document,
-    read_document_row,
 )
 from configdb_sync.configdb.server.document_store import (
     ENVIRONMENT_PARAMETER,
@@ -37,8 +36,8 @@ from configdb_sync.configdb.server.document_store import (
     merge_digests,
     read_chain,
     read_content,
+    read_document,
     read_key_digests,
-    read_pair,
     write_document,
 )
 from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, StaleETagError, quote_name
@@ -74,9 +73,9 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
         raise DataConflictError("effective values have no versions; omit the parameter 'version' or 'effective'")
     if request.synced is not None and "version" not in args:
         content = build_content(request.synced.read())
-        version = request.query(lambda connection: read_document_row(connection, environment_id, path)).version
+        version = request.query(lambda connection: read_document(connection, environment_id, path)).version
         return _build_304_if_unchanged(request, content.digest) or _render_content(
-            request, content, content.digest, version or 0
+            request, content, content.digest, version
         )
 
     def build_response(connection: Connection) -> ApiResponse:
@@ -86,8 +85,7 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
             location = locate_document(connection, environment_id, path)
             document = _fetch_version(connection, location, path.kind, args["version"], request.limits)
         else:
-            row = read_document_row(connection, environment_id, path)
-            document = StoredDocument() if row.id is None else StoredDocument(row.version, row.digest, row.version_id)
+            document = read_document(connection, environment_id, path)
         if (not_modified := _build_304_if_unchanged(request, document.digest)) is not None:
             return not_modified
         return _render_content(request, read_content(connection, document), document.digest, document.version)
@@ -108,8 +106,7 @@ def run_key_operation(request: ConfigDBRequest, environment_id: int, path: Docum
         key_paths = convert_body(request.read_json(), KeyPaths)
 
     def read_current(connection: Connection) -> DocumentContent:
-        pair = read_pair(connection, locate_document(connection, environment_id, path))
-        return read_content(connection, pair.get(path.kind))
+        return read_content(connection, read_document(connection, environment_id, path))
 
     if operation == "get":
         document = request.query(read_current).to_json() if request.synced is None else request.synced.read()
@@ -149,8 +146,8 @@ def _update_document(
         document, warnings = request.synced.update(
             authorship, check, lambda old: transform(lambda: build_content(old)).to_json(), named
         )
-        row = request.query(lambda connection: read_document_row(connection, environment_id, path))
-        response = no_content_response(hash_document(document), row.version or 0)
+        version = request.query(lambda connection: read_document(connection, environment_id, path)).version
+        response = no_content_response(hash_document(document), version)
         report_warnings(response, environment_id, warnings)
         return response
 
