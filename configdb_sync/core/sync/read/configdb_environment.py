@@ -71,8 +71,10 @@ class RemoteEnvironment:
         self._owners = owners
         self._registered_definitions: dict[str, int] | None = None
         self._component_names: dict[int, str] = {}
-        self._bookkeeping_id: int | None = None
-        self._root_bookkeeping: Document = {}
+        self.bookkeeping_id: int | None = None
+        """The ID of the data source that holds configdb-sync's metadata, or None if it does not exist yet."""
+        self.root_bookkeeping: Document = {}
+        """configdb-sync's metadata for the whole environment, as read by ``load``."""
         self._unstored_secret_fields = secret_fields
         self._bookkeeping_unsupported = False
         self._lock = threading.Lock()
@@ -110,12 +112,12 @@ class RemoteEnvironment:
         self._load_definitions(self._environment)
         self._reject_lcm_environment()
         recorded_tenant = None
-        if self._bookkeeping_id is not None:
-            self._root_bookkeeping = self._client.get_values(self._environment_id, (), self._bookkeeping_id)
-            formats.ENVIRONMENT_BOOKKEEPING.check(self._root_bookkeeping)
-            if isinstance(self._root_bookkeeping.get("tenant"), str):
-                recorded_tenant = self._root_bookkeeping["tenant"]
-            self._load_recorded_levels(addresses.read_recorded_levels(self._root_bookkeeping))
+        if self.bookkeeping_id is not None:
+            self.root_bookkeeping = self._client.get_values(self._environment_id, (), self.bookkeeping_id)
+            formats.ENVIRONMENT_BOOKKEEPING.check(self.root_bookkeeping)
+            if isinstance(self.root_bookkeeping.get("tenant"), str):
+                recorded_tenant = self.root_bookkeeping["tenant"]
+            self._load_recorded_levels(addresses.read_recorded_levels(self.root_bookkeeping))
         self._tenant = self._owners.get_home_tenant(self._environment_id, recorded_tenant, self._default_tenant)
 
     def _reject_lcm_environment(self) -> None:
@@ -126,7 +128,7 @@ class RemoteEnvironment:
 
         The check is skipped if the bookkeeping data source exists, because the environment has then passed it before.
         """
-        if self._bookkeeping_id is None and self._definitions.keys() >= _LCM_DIRECTORY_SOURCES:
+        if self.bookkeeping_id is None and self._definitions.keys() >= _LCM_DIRECTORY_SOURCES:
             raise EnvironmentMismatchError(
                 f"environment {self._environment_id} in ConfigDB has data from fuel-plugin-lcm: its data sources"
                 " 'override' and 'plugins' hold whole directories, which cannot be synced; nothing was changed",
@@ -154,12 +156,9 @@ class RemoteEnvironment:
         is_recorded = (
             levels == DEFAULT_LEVELS if self._recorded_levels is None else len(self._recorded_levels) == len(levels)
         )
-        if self._bookkeeping_id is None or is_recorded:
+        if self.bookkeeping_id is None or is_recorded:
             return
-        root = DocumentAddress(self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self._bookkeeping_id, innermost=False)
-        changes.update_document(
-            self._client, root, lambda bookkeeping: addresses.with_recorded_levels(bookkeeping, levels)
-        )
+        self._update_root_bookkeeping(partial(addresses.with_recorded_levels, levels=levels))
         self._recorded_levels = levels
 
     def store_secret_fields(self) -> None:
@@ -168,12 +167,9 @@ class RemoteEnvironment:
         Other commands use the names to mask the fields' values, so call this before uploading the values. Raises
         ``ConfigDBError``.
         """
-        fields = self._unstored_secret_fields - read_secret_fields(self._root_bookkeeping)
-        if fields and self._bookkeeping_id is not None:
-            root = DocumentAddress(
-                self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self._bookkeeping_id, innermost=False
-            )
-            changes.update_document(self._client, root, partial(add_secret_fields, fields=fields))
+        fields = self._unstored_secret_fields - read_secret_fields(self.root_bookkeeping)
+        if fields and self.bookkeeping_id is not None:
+            self._update_root_bookkeeping(partial(add_secret_fields, fields=fields))
             self._unstored_secret_fields = frozenset()
 
     def _load_definitions(self, environment: StoredEnvironment, components: Sequence[Component] | None = None) -> None:
@@ -187,10 +183,7 @@ class RemoteEnvironment:
             bookkeeping_definition is not None
             and self._get_component_name(bookkeeping_definition) == bookkeeping_component
         ):
-            self._bookkeeping_id = bookkeeping_definition.id
-            definitions = {
-                name: definition for name, definition in definitions.items() if name != BOOKKEEPING_DATA_SOURCE
-            }
+            self.bookkeeping_id = definitions.pop(BOOKKEEPING_DATA_SOURCE).id
         self._definitions = definitions
 
     def _get_component_name(self, definition: Definition) -> str | None:
@@ -219,21 +212,11 @@ class RemoteEnvironment:
             self._registered_definitions = definition_ids
 
     @property
-    def bookkeeping_id(self) -> int | None:
-        """The ID of the data source that holds configdb-sync's metadata, or None if it does not exist yet."""
-        return self._bookkeeping_id
-
-    @property
-    def root_bookkeeping(self) -> Document:
-        """configdb-sync's metadata for the whole environment, as read by ``load``."""
-        return self._root_bookkeeping
-
-    @property
     def overrides(self) -> OverrideStorage:
         """The storage of rules and rendered overrides, for the data sources that currently exist."""
         definitions = {name: definition.id for name, definition in self._definitions.items()}
-        if self._bookkeeping_id is not None:
-            definitions[BOOKKEEPING_DATA_SOURCE] = self._bookkeeping_id
+        if self.bookkeeping_id is not None:
+            definitions[BOOKKEEPING_DATA_SOURCE] = self.bookkeeping_id
         return OverrideStorage(self._client, self._environment_id, definitions, self._clock)
 
     def index_nodes(
@@ -256,14 +239,16 @@ class RemoteEnvironment:
             return add_plugin_blocks(bookkeeping, plugin_blocks)
 
         if (
-            self._bookkeeping_id is not None
+            self.bookkeeping_id is not None
             and nodes
-            and not is_json_equal(update(self._root_bookkeeping), self._root_bookkeeping)
+            and not is_json_equal(update(self.root_bookkeeping), self.root_bookkeeping)
         ):
-            address = DocumentAddress(
-                self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self._bookkeeping_id, innermost=False
-            )
-            changes.update_document(self._client, address, update)
+            self._update_root_bookkeeping(update)
+
+    def _update_root_bookkeeping(self, update: changes.Transform) -> None:
+        assert self.bookkeeping_id is not None
+        root = DocumentAddress(self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self.bookkeeping_id, innermost=False)
+        changes.update_document(self._client, root, update)
 
     @property
     def exists(self) -> bool:
@@ -353,7 +338,7 @@ class RemoteEnvironment:
                 self._create_environment(missing_sources)
             elif len(self._environment.levels) < len(self._level_names):
                 self._environment = self._client.extend_levels(self._environment, self._level_names)
-            if self._bookkeeping_id is None and not self._bookkeeping_unsupported:
+            if self.bookkeeping_id is None and not self._bookkeeping_unsupported:
                 self._add_bookkeeping_component(self._get_environment())
             if missing_sources and any(name not in self._definitions for name in missing_sources):
                 self._add_data_sources(self._get_environment(), missing_sources)
@@ -395,10 +380,10 @@ class RemoteEnvironment:
         self._environment = self._client.create_environment(self._environment_id, component_ids, self._level_names)
         self._is_newly_created = self._environment.is_new
         self._load_definitions(self._environment, [component, bookkeeping_component])
-        if self._bookkeeping_id is not None:
+        if self.bookkeeping_id is not None:
             document = addresses.with_recorded_levels({"tenant": self._tenant}, self._addresses.levels)
             self._client.put_values(
-                self._environment_id, (), self._bookkeeping_id, formats.ENVIRONMENT_BOOKKEEPING.add_version(document)
+                self._environment_id, (), self.bookkeeping_id, formats.ENVIRONMENT_BOOKKEEPING.add_version(document)
             )
             self._recorded_levels = self._addresses.levels
 
@@ -450,13 +435,13 @@ class RemoteEnvironment:
         A sync uses the ETags to skip unchanged nodes. The metadata changes whenever a node is added, so including it
         would make all other nodes appear changed. The same is true of the archive of older changes.
         """
-        if self._bookkeeping_id is None or self._bookkeeping_id not in etags:
+        if self.bookkeeping_id is None or self.bookkeeping_id not in etags:
             return etags
-        bookkeeping_etags = etags[self._bookkeeping_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
+        bookkeeping_etags = etags[self.bookkeeping_id] if levels else Etags(EMPTY_DIGEST, EMPTY_DIGEST, EMPTY_DIGEST)
         file_ids = {definition.id for definition in self._definitions.values()}
         return {
             **{definition_id: digests for definition_id, digests in etags.items() if definition_id in file_ids},
-            self._bookkeeping_id: Etags(bookkeeping_etags.values, bookkeeping_etags.overrides, EMPTY_DIGEST),
+            self.bookkeeping_id: Etags(bookkeeping_etags.values, bookkeeping_etags.overrides, EMPTY_DIGEST),
         }
 
     def get_outer_etags(self, levels: LevelPath) -> list[Mapping[int, Etags]] | None:
