@@ -35,17 +35,8 @@ class ProblemOutput(Struct, frozen=True):
     @classmethod
     def from_error(cls, error: ConfigDBSyncError) -> Self:
         """Convert an error."""
-        return cls(
-            kind=error.get_kind(),
-            message=error.message,
-            hint=error.hint,
-            node=error.node,
-            data_source=error.data_source,
-            file=error.file,
-            phase=error.phase,
-            request_id=error.request_id,
-            cause=error.cause,
-        )
+        fields = {name: getattr(error, name) for name in cls.__struct_fields__ if name != "kind"}
+        return cls(kind=error.get_kind(), **fields)
 
 
 class RunWarningOutput(Struct, frozen=True):

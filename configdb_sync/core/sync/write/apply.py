@@ -323,15 +323,16 @@ class NodeApplier:
             del self.files[source.path]
             log_step(self.node.id, source.path, "removed")
 
-    def _fail_documents(self, error: ConfigDBSyncError, data_sources: Iterable[str]) -> None:
+    def _fail_documents(self, error: ConfigDBSyncError, data_sources: Iterable[str], **context: str | None) -> None:
         """Report an error and skip the remaining steps of these documents.
 
-        Raises the error if it must stop the whole run; see ``CircuitBreaker``.
+        ``context`` is added to the reported error. Raises the error if it must stop the whole run; see
+        ``CircuitBreaker``.
         """
         self.context.breaker.record_failure(error)
         for name in data_sources:
             log_failure(self.node.id, self.active.pop(name).source.path, error)
-        self.problems.append(error.with_context(node=self.node.id))
+        self.problems.append(error.with_context(node=self.node.id, **context))
 
     @contextmanager
     def _catch_document_error(self, data_source: str, phase: str) -> Iterator[None]:
@@ -339,11 +340,9 @@ class NodeApplier:
         try:
             yield
         except ConfigDBSyncError as error:
-            self.context.breaker.record_failure(error)
-            path = self.active.pop(data_source).source.path
-            log_failure(self.node.id, path, error)
+            path = self.active[data_source].source.path
             file = path if isinstance(error, NodeFileError) or phase == "write" else None
-            self.problems.append(error.with_context(node=self.node.id, file=file, data_source=data_source, phase=phase))
+            self._fail_documents(error, [data_source], file=file, data_source=data_source, phase=phase)
         else:
             self.context.breaker.record_success()
 
