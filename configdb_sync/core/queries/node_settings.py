@@ -1,17 +1,18 @@
 """Read node settings from ConfigDB or from Hiera files, and order them by the node's Hiera hierarchy."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from itertools import islice
+from itertools import batched
 
 from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY, LevelPath
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.document_cache import DocumentCache
 from configdb_sync.configdb.client.model import StoredEnvironment
+from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import DocumentError, NodeError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 
@@ -19,43 +20,39 @@ from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 def read_node_settings(
     client: ConfigDBClient,
     environment: StoredEnvironment,
-    node_levels: Mapping[str, LevelPath],
+    nodes: Iterable[Node],
     layer_builder: LayerBuilder,
     *,
     parallel: int,
-) -> Iterator[tuple[str, NodeSettings | NodeError]]:
-    """Yield each node's ID with its settings, or with the error that prevents reading them.
+) -> Iterator[tuple[Node, NodeSettings | NodeError]]:
+    """Yield each node with its settings, or with the error that prevents reading them.
 
-    ``node_levels`` maps node IDs to level paths. Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
+    Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
     """
     definitions = client.get_definitions(environment)
-    bookkeeping_definition = definitions.get(BOOKKEEPING_DATA_SOURCE)
-    definitions = {name: definition for name, definition in definitions.items() if name != BOOKKEEPING_DATA_SOURCE}
-
+    bookkeeping_definition = definitions.pop(BOOKKEEPING_DATA_SOURCE, None)
     cache = DocumentCache(client, environment.id)
 
-    def read_node(node_id: str) -> NodeSettings | NodeError:
-        etags = client.get_etags(environment.id, node_levels[node_id])
+    def read_node(node: Node) -> NodeSettings | NodeError:
+        etags = client.get_etags(environment.id, node.levels)
         documents = {
-            name: cache.read(node_levels[node_id], definition.id, "effective", etags)
-            for name, definition in definitions.items()
+            name: cache.read(node.levels, definition.id, "effective", etags) for name, definition in definitions.items()
         }
         node_bookkeeping = (
             {}
             if bookkeeping_definition is None
-            else cache.read(node_levels[node_id], bookkeeping_definition.id, "values", etags)
+            else cache.read(node.levels, bookkeeping_definition.id, "values", etags)
         )
         formats.NODE_BOOKKEEPING.check(node_bookkeeping)
         try:
             return layer_builder.build(
-                node_id, node_levels[node_id], documents, hierarchy.from_json(node_bookkeeping.get(HIERARCHY_KEY))
+                node.id, node.levels, documents, hierarchy.from_json(node_bookkeeping.get(HIERARCHY_KEY))
             )
         except NodeError as error:
             return error
 
     with ThreadPoolExecutor(max_workers=max(1, parallel)) as pool:
-        remaining_ids = iter(node_levels)
-        while batch := list(islice(remaining_ids, max(1, parallel))):
+        for batch in batched(nodes, max(1, parallel), strict=False):
             yield from zip(batch, pool.map(read_node, batch), strict=True)
 
 

@@ -55,13 +55,10 @@ class StoredNodes:
 
     def iter_settings(self) -> Iterator[NodeSettings]:
         """Yield the settings of one node at a time, because the settings of all nodes may not fit in memory."""
-        levels_by_node_id = {node.id: node.levels for node in self.nodes}
         is_empty, skipped_ids_by_reason = True, defaultdict(list)
-        for node_id, settings in read_node_settings(
-            self.client, self.environment, levels_by_node_id, self.layer_builder, parallel=self.parallel
-        ):
+        for node, settings in self._read_settings(self.nodes):
             if isinstance(settings, NodeError):
-                skipped_ids_by_reason[settings.message].append(node_id)
+                skipped_ids_by_reason[settings.message].append(node.id)
             else:
                 is_empty = False
                 yield settings
@@ -74,6 +71,9 @@ class StoredNodes:
                 f"ConfigDB has no node settings for environment {self.environment.id}",
                 hint=f"upload them with `configdb-sync sync --env {self.environment.id}`",
             )
+
+    def _read_settings(self, nodes: Iterable[Node]) -> Iterator[tuple[Node, NodeSettings | NodeError]]:
+        return read_node_settings(self.client, self.environment, nodes, self.layer_builder, parallel=self.parallel)
 
     def _iter_settings_and_note_gaps(self) -> Iterator[NodeSettings]:
         """Yield the settings of each node, then add notes about Hiera data that may be missing from ConfigDB."""
@@ -146,12 +146,7 @@ class StoredNodes:
             nodes = [node for node in nodes if natural_sort_key(node.id) > natural_sort_key(marker)]
         nodes, has_next_page = nodes[:limit], len(nodes) > limit
         if keys:
-            levels_by_node_id = {node.id: node.levels for node in nodes}
-            results = read_node_settings(
-                self.client, self.environment, levels_by_node_id, self.layer_builder, parallel=self.parallel
-            )
-            settings = (node_settings for _, node_settings in results)
-            page = look_up_values(zip(nodes, settings, strict=True), keys, merge, reader_map)
+            page = look_up_values(self._read_settings(nodes), keys, merge, reader_map)
         else:
             page = NodeValuesPage(list(map(NodeLookups, nodes)), {})
         warnings = dict(page.warnings)
