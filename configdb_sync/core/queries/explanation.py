@@ -21,8 +21,8 @@ from configdb_sync.basics.hiera.layers import NodeSettings
 from configdb_sync.basics.hiera.lookup import HieraLookupError, HieraResult, MergeStrategy, Transform, lookup
 from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client import edits
-from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.model import OVERRIDES, VALUES, StoredEnvironment
+from configdb_sync.configdb.client.level_merge import list_merged_levels
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.history_entries import BlockID
@@ -208,8 +208,7 @@ def mask_variable_names(names: Collection[str], settings: NodeSettings, masker: 
 
 
 def explain(
-    client: ConfigDBClient | None,
-    environment: StoredEnvironment | None,
+    storage: OverrideStorage | None,
     settings: NodeSettings,
     path: KeyPath,
     merge: MergeStrategy,
@@ -219,14 +218,14 @@ def explain(
 ) -> Explanation:
     """Look up a key on a node and explain the result.
 
-    If ``client`` is None, the explanation lists the node's files instead of ConfigDB documents.
+    If ``storage`` is None, the explanation lists the node's files instead of ConfigDB documents.
 
     Raises:
         HieraLookupError: The lookup would fail in Hiera.
         ConfigDBError: A document could not be read.
     """
     hiera_result = look_up(settings, path, merge)
-    layers = _explain_layers(client, environment, settings, path, hiera_result.layers, merge=merge, masker=masker)
+    layers = _explain_layers(storage, settings, path, hiera_result.layers, merge=merge, masker=masker)
     used_layers = (layer for layer in layers if layer.outcome in {LayerOutcome.WINS, LayerOutcome.MERGED})
     sources = {layer.data_source for layer in used_layers if layer.value is not UNSET}
     other_results, other_clauses = _try_other_merges(settings, path, hiera_result, key_readers, masker)
@@ -251,8 +250,7 @@ def explain(
 
 
 def _explain_layers(
-    client: ConfigDBClient | None,
-    environment: StoredEnvironment | None,
+    storage: OverrideStorage | None,
     settings: NodeSettings,
     path: KeyPath,
     layer_indexes: Iterable[int],
@@ -265,16 +263,15 @@ def _explain_layers(
     Precedence applies twice. Hiera chooses one of the data sources, or merges them. Within each data source, ConfigDB
     chooses one document among the values and overrides of all levels.
     """
-    definitions = {} if client is None or environment is None else client.get_definitions(environment)
     is_merged = merge is not MergeStrategy.FIRST
     layers: dict[BlockID, ExplainedLayer] = {}
     blocks: dict[BlockID, Json] = {}
     for rank, layer_index in enumerate(layer_indexes):
         layer = settings.layers[layer_index]
-        if client is None or environment is None:
+        if storage is None:
             documents: Iterator[tuple[LevelPath, str, Document]] = iter([((), "file", layer.document)])
         else:
-            documents = _iter_documents_by_priority(client, environment.id, settings.levels, definitions[layer.name].id)
+            documents = _iter_documents_by_priority(storage, settings.levels, layer.name)
         if is_merged:
             outcome = LayerOutcome.MERGED
         elif rank == 0:
@@ -295,9 +292,9 @@ def _explain_layers(
             if outcome is not LayerOutcome.HIDDEN:
                 outcome = LayerOutcome.COVERED
     changes: dict[BlockID, ExplainedChange] = {}
-    if client is not None and environment is not None:
+    if storage is not None:
         node = Node.from_facts(settings.order.facts, settings.levels)
-        changes = _explain_changes(OverrideStorage.open(client, environment.id), node, path, blocks)
+        changes = _explain_changes(storage, node, path, blocks)
     return [msgspec.structs.replace(layer, change=changes.get(block_id)) for block_id, layer in layers.items()]
 
 
@@ -359,10 +356,10 @@ def _try_other_merges(
 
 
 def _iter_documents_by_priority(
-    client: ConfigDBClient, environment_id: int, node_levels: LevelPath, definition_id: int
+    storage: OverrideStorage, node_levels: LevelPath, data_source: str
 ) -> Iterator[tuple[LevelPath, str, Document]]:
     """Yield the levels, kind and content of a data source's documents, the highest priority first."""
-    for depth in range(len(node_levels), -1, -1):
-        levels = node_levels[:depth]
+    client, environment_id, definition_id = storage.client, storage.environment_id, storage.definitions[data_source]
+    for levels in reversed(list_merged_levels(node_levels)):
         yield levels, OVERRIDES, client.get_overrides(environment_id, levels, definition_id)
         yield levels, VALUES, client.get_values(environment_id, levels, definition_id)

@@ -14,6 +14,7 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.layers import NodeSettings
 from configdb_sync.basics.hiera.lookup import HieraLookupError, MergeStrategy
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.queries import explanation
 from configdb_sync.core.queries.key_readers import find_key_readers
 from configdb_sync.core.queries.results import LookupResult
@@ -45,7 +46,6 @@ def look_up(
     Raises:
         SettingsError: The nodes have different values, or the lookup would fail in Hiera.
     """
-    client, environment = (stored.client, stored.environment) if stored else (None, None)
     file_warnings = (stored.file_warning,) if stored and stored.file_warning else ()
     # All nodes must have the same value, so the first node is sufficient for the masking and the explanation.
     first_node = next(nodes)
@@ -62,9 +62,8 @@ def look_up(
         if lookup.exists:
             lookup = replace(lookup, display_value=explanation.look_up_masked(first_node, key, merge, masker))
         if explain:
-            details = explanation.explain(
-                client, environment, first_node, key, merge, key_readers=key_readers, masker=masker
-            )
+            storage = OverrideStorage.open(stored.client, environment_id) if stored else None
+            details = explanation.explain(storage, first_node, key, merge, key_readers=key_readers, masker=masker)
             lookup = _add_explanation(lookup, details, file_warnings)
     except HieraLookupError as error:
         raise SettingsError(f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node") from None
