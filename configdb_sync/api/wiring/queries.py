@@ -20,7 +20,6 @@ from configdb_sync.core.queries.lookup import look_up, parse_merge_strategy, rea
 from configdb_sync.core.queries.node_settings import build_settings_from_files
 from configdb_sync.core.queries.results import LookupResult
 from configdb_sync.core.queries.stored_nodes import StoredNodes
-from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import NodeError, SettingsError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 from configdb_sync.infrastructure.http.session import NO_RETRIES
@@ -114,7 +113,7 @@ def look_up_key(
             stored=stored,
             base_masker=session.masker,
             open_client=partial(session.open_client, policy=NO_RETRIES),
-            reader_map=_load_reader_map(session, environment_id) if explain else None,
+            reader_map=load_reader_map(session, environment_id) if explain else None,
             explain=explain,
         )
     # With an explicit merge behavior, the caller wants Hiera's result, in which another file may hide an overridden
@@ -135,10 +134,6 @@ def _read_directory(
         if isinstance(snapshot, NodeError):
             raise snapshot
         yield snapshot
-
-
-def _load_reader_map(session: Session, environment_id: int) -> ReaderMap | None:
-    return load_reader_map(session, environment_id)
 
 
 def _add_option_values_from_nodes(
