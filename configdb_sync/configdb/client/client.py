@@ -461,13 +461,8 @@ class ConfigDBClient:
         Returns:
             The revision, or None if the environment does not exist or the server, such as tuning-box, has no revisions.
         """
-        if not self.keeps_versions:
-            return None
         query = "" if run_id is None else "?" + urlencode({"run": run_id, "since": since})
-        try:
-            return self._connection.get(f"{api_paths.build_environment_path(env_id)}/revision{query}", Revision)
-        except NotFoundError:
-            return None
+        return self._fetch_revision(env_id, Revision, query)
 
     def get_definition_revisions(self, env_id: int) -> dict[int, str] | None:
         """Return a revision string for each data source, keyed by definition ID.
@@ -476,11 +471,14 @@ class ConfigDBClient:
         omitted. Returns None if the environment does not exist or the server, such as tuning-box, does not provide
         revisions.
         """
+        revisions = self._fetch_revision(env_id, DefinitionRevisions)
+        return None if revisions is None else revisions.definitions
+
+    def _fetch_revision[T](self, env_id: int, response_type: type[T], query: str = "") -> T | None:
         if not self.keeps_versions:
             return None
         try:
-            path = f"{api_paths.build_environment_path(env_id)}/revision"
-            return self._connection.get(path, DefinitionRevisions).definitions
+            return self._connection.get(f"{api_paths.build_environment_path(env_id)}/revision{query}", response_type)
         except NotFoundError:
             return None
 

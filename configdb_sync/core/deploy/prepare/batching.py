@@ -262,8 +262,7 @@ def _split_into_batches(
     others = [changes for changes in ordered if changes.node.id not in canary_ids]
     count = size.resolve(len(ordered))
     for _, same_kind in itertools.groupby(others, key=lambda changes: changes.node.id in direct_ids):
-        group = list(same_kind)
-        yield from (group[start : start + count] for start in range(0, len(group), count))
+        yield from map(list, itertools.batched(same_kind, count, strict=False))
 
 
 def _choose_canaries(nodes: Sequence[NodeChanges]) -> list[NodeChanges]:

@@ -5,7 +5,6 @@ This module performs no I/O.
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from fnmatch import fnmatchcase
 from functools import cache, partial
 from itertools import product
 
@@ -15,7 +14,11 @@ from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.options.service_options import FUEL_9_0_NAMES, iter_option_leaves
-from configdb_sync.core.overrides.render.derived_values import DERIVED_KEYS, GLOBALS_TASK, find_affected_tasks
+from configdb_sync.core.overrides.render.derived_values import (
+    GLOBALS_TASK,
+    find_affected_tasks,
+    list_input_keys,
+)
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, creates_partial_mapping
 from configdb_sync.core.overrides.report.results import ValueChange
@@ -128,7 +131,7 @@ def find_fragment_warnings(rendering: Rendering, reader_map: ReaderMap | None) -
 def _describe_missing_reader(key: KeyPath, reader_map: ReaderMap) -> str:
     """Return the warning for a key that no task reads on the selected nodes, with possible explanations."""
     parts = [f"no reader found for {format_key(key)}, so the override may have no effect"]
-    inputs = [name for name, patterns in DERIVED_KEYS.items() if any(fnmatchcase(key[0], item) for item in patterns)]
+    inputs = list_input_keys(key[0])
     if other_tasks := [task for task in list_reading_tasks(reader_map, key, None) if task != GLOBALS_TASK]:
         parts.append(f"tasks of other roles may read it: {format_names(other_tasks)}")
     elif reader_map.find_readers(key, None):
