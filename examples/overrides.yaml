@@ -1,5 +1,5 @@
 # Overrides for the example cloud: configdb-sync override apply examples/overrides.yaml
-version: 1
+version: 2
 name: compute
 environment: 1
 complete: true

@@ -1,5 +1,5 @@
 # Overrides by role for the example cloud: configdb-sync override apply examples/roles.yaml --env 1
-version: 1
+version: 2
 name: roles
 overrides:
 - key: debug

@@ -226,12 +226,9 @@ def restore_nodes(env: Environment, *, dry_run: bool, yes: bool, **selection: An
 @click.option("--new-node", is_flag=True, help="Allow NEW to be the ID of a node that has not been synced yet.")
 @reason_option
 def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any) -> ExitCode:
-    """Move a node's override rules to its replacement.
+    """Move a node's rules and raw overrides to its replacement.
 
     The rules keep their reason, author and expiry time. The command works even if the OLD node no longer exists.
-
-    Raw overrides are not moved, because each one replaces a whole top-level key, which can include values that are
-    specific to the old node. Instead, set rules for the keys that the new node needs.
     """
     replacement = env.nodes.replace(dry_run=dry_run, **options)
     warnings = [Note(f"Warning: {warning}") for warning in replacement.warnings]

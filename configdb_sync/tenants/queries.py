@@ -264,7 +264,7 @@ def build_document_address(resource: Resource, levels: LevelPath) -> DocumentAdd
         raise ResourceNotFoundError(
             f"data source {resource.name!r} is not in ConfigDB yet", hint="sync the environment first"
         )
-    return DocumentAddress(resource.environment, levels, resource.name, resource.definition, innermost=bool(levels))
+    return DocumentAddress(resource.environment, levels, resource.name, resource.definition)
 
 
 def _find_environment(connection: Connection, tenant: Tenant, environment_id: int) -> ResourceLocation | None:

@@ -129,7 +129,7 @@ def _record_home_tenant(client: ConfigDBClient, owners: DesiredOwners, component
     if bookkeeping_id is None or owners.home is None:
         return []
     home = owners.home
-    address = DocumentAddress(owners.environment, (), BOOKKEEPING_DATA_SOURCE, bookkeeping_id, innermost=False)
+    address = DocumentAddress(owners.environment, (), BOOKKEEPING_DATA_SOURCE, bookkeeping_id)
     change = changes.update_document(client, address, lambda document: {**document, "tenant": home})
     return [f"recorded {home!r} as the home tenant (the default owner)"] if change.changed_keys else []
 

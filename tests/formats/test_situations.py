@@ -72,7 +72,15 @@ def add_compute(fuel):
     fuel.engine.deploy_changes()
 
 
-@pytest.mark.parametrize("situation", SITUATIONS)
+@pytest.mark.parametrize("situation", ["0.1.5/open-problems"])
+def test_failed_raw_override_that_could_not_be_held_is_held_after_the_upgrade(fuel):
+    fuel.cloud.sync()
+    assert ["new_key" in fuel.cloud.read(node_id, "globals") for node_id in (1, 2, 3)] == [False] * 3
+    fuel.deploy(retry=True)
+    assert [fuel.cloud.read(node_id, "globals")["new_key"] for node_id in (1, 2, 3)] == [1] * 3
+
+
+@pytest.mark.parametrize("situation", [name for name in SITUATIONS if name != "0.1.5/open-problems"])
 def test_commands_read_the_state_and_the_first_sync_does_what_the_release_would_have_done(fuel, situation):
     expected = json.loads((SITUATIONS_DIRECTORY / situation / "next-sync.json").read_text())
     root, stored_rules = fuel.cloud.root, read_rules_document(fuel)

@@ -186,9 +186,7 @@ def test_copy_of_the_services_own_password_is_masked(services: Services) -> None
     settings = replace(services.session.settings, login={"OS_PASSWORD": "CANARY-login"})
     with services.session.open_client() as client:
         api = ServiceApi(replace(services.session, settings=settings), lambda: client)
-        address = DocumentAddress(
-            1, (), "astute", OverrideStorage.open(client, 1).definitions["astute"], innermost=False
-        )
+        address = DocumentAddress(1, (), "astute", OverrideStorage.open(client, 1).definitions["astute"])
         assert api.read_masked_effective(address) == {"note": MASK}
 
 

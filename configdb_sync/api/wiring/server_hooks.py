@@ -151,10 +151,7 @@ def _build_address(view: OverrideView, location: DocumentLocation) -> DocumentAd
     # may differ from the node's.
     node_paths = (node.levels for node in view.inventory.nodes if node.levels[-1] == location.last_level)
     levels, definition_id = next(node_paths, location.levels), location.definition_id
-    is_innermost = len(levels) == len(view.inventory.addresses.levels)
-    return DocumentAddress(
-        location.environment_id, levels, names_by_id[definition_id], definition_id, innermost=is_innermost
-    )
+    return DocumentAddress(location.environment_id, levels, names_by_id[definition_id], definition_id)
 
 
 @contextmanager

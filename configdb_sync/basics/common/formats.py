@@ -68,4 +68,4 @@ CIPHERTEXT = StoredFormat("the encrypted data", 1)
 
 BACKUP = StoredFormat("the backup", 1, key="format")
 DUMP = StoredFormat("the dump", 1, key="format")
-OVERRIDES_FILE = StoredFormat("the overrides file", 1)
+OVERRIDES_FILE = StoredFormat("the overrides file", 2)

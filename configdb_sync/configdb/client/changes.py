@@ -67,8 +67,7 @@ def resolve_address_in(
             f"environment {env_id} has no data source {data_source}",
             hint=f"{suggest_names(data_source, definitions)}data sources: {', '.join(sorted(definitions)) or 'none'}",
         )
-    is_innermost = len(ordered_levels) == len(environment.levels) > 0
-    return DocumentAddress(env_id, ordered_levels, data_source, definitions[data_source].id, innermost=is_innermost)
+    return DocumentAddress(env_id, ordered_levels, data_source, definitions[data_source].id)
 
 
 def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels: LevelPath) -> LevelPath:

@@ -169,9 +169,7 @@ class EnvironmentImport:
         written = unchanged = 0
         for entry in documents:
             definition_id = definitions[entry.data_source].id
-            address = DocumentAddress(
-                self._manifest.env, entry.levels, entry.data_source, definition_id, innermost=bool(entry.levels)
-            )
+            address = DocumentAddress(self._manifest.env, entry.levels, entry.data_source, definition_id)
             for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
                 if self._write_if_different(address, kind, document):
                     written += 1

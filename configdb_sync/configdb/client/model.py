@@ -175,17 +175,12 @@ class OverrideSummary(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class DocumentAddress:
-    """The location of a document in ConfigDB: an environment, a level path and a data source.
-
-    ``innermost`` is true if the document belongs to a single node, as at ``nodes=2``. It is false for a document that
-    applies to the whole environment.
-    """
+    """The location of a document in ConfigDB: an environment, a level path and a data source."""
 
     env: int
     levels: LevelPath
     data_source: str
     definition: int
-    innermost: bool
 
     @property
     def level_text(self) -> str:

@@ -32,10 +32,7 @@ def address(embedded: ConfigDBClient) -> DocumentAddress:
 
 def test_levels_are_sorted_outermost_first(embedded: ConfigDBClient, address: DocumentAddress) -> None:
     assert address.levels == (("cluster", "c"), ("nodes", "46"))
-    assert address.innermost
     assert address.level_text == "/cluster/c/nodes/46/"
-    assert not resolve_address(embedded, 5, (("cluster", "c"),), "globals").innermost
-    assert not resolve_address(embedded, 5, (), "globals").innermost
     with pytest.raises(SettingsError, match="no level path nodes"):
         resolve_address(embedded, 5, NODE, "globals")
 
@@ -52,7 +49,7 @@ def test_concurrent_writers_do_not_overwrite_each_other(embedded: ConfigDBClient
     assert changes.read_document(embedded, address, OVERRIDES) == expected
 
 
-ADDRESS = DocumentAddress(5, NODE, "globals", 1, innermost=True)
+ADDRESS = DocumentAddress(5, NODE, "globals", 1)
 OK = json_response(204, "")
 
 

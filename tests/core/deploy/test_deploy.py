@@ -488,8 +488,9 @@ def test_override_that_went_with_a_purged_tenant_is_taken_back(fuel: FuelCloud) 
 
 @pytest.mark.slow
 def test_rule_without_effect_is_named_in_the_plan(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set("workers", 9, node=2)
-    fuel.cloud.put_overrides(2, "astute", {"workers": 5})
+    fuel.env.overrides.set("nova.port", 9, node=2)
+    fuel.cloud.rewrite(2, nova="text")
+    fuel.cloud.sync()
     (warning,) = fuel.env.plan_rollout().warnings
     assert ("is blocked by" in warning, warning.endswith("(node 2)")) == (True, True)
     assert fuel.env.plan_rollout(node=3).warnings == ()

@@ -500,16 +500,14 @@ def test_check_that_cannot_be_started_is_a_failure(computes: MemoryCloud) -> Non
     assert (report.deployed_ids, computes.list_values()[0]) == ((), None)
 
 
-def test_form_that_the_warning_suggests_for_a_raw_override_reaches_the_service(fuel: FuelCloud) -> None:
+def test_option_that_is_written_raw_reaches_the_service(fuel: FuelCloud) -> None:
     """The plan shows only the option, although Fuel's own file has an empty ``configuration``."""
     cloud = fuel.cloud
     cloud.settings["data_sources"] = [name for name in cloud.settings["data_sources"] if name != "-override/common"]
     cloud.rewrite(4, configuration={})
     cloud.sync()
-    cloud.call_api("PUT", 4, "overrides", {NEW_KEY: 600}, source="override/common")
-    [warning] = fuel.env.overrides.list()[0].warnings
-    form, _, source = warning.partition("write ")[2].rpartition(" to ")
-    cloud.call_api("PUT", 4, "overrides", json.loads(form.replace("VALUE", "600")), source=source)
+    document = {"configuration": {"nova_config": {NEW_OPTION: {"value": 600}}}}
+    cloud.call_api("PUT", 4, "overrides", document, source="override/node")
     assert [str(leaf.option) for leaf in fuel.env.plan_rollout().values["4"]] == [NEW_KEY]
     assert fuel.deploy().deployed_ids == ("4",)
     assert fuel.read_nova(4)[NEW_OPTION] == 600

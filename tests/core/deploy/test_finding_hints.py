@@ -122,6 +122,17 @@ def break_file(fuel: FuelCloud) -> Step:
     return Step("correct the YAML", lambda: fuel.cloud.rewrite(2, "globals"))
 
 
+@causes(FindingKind.VALUE_HELD_BACK)
+def change_list_under_override(fuel: FuelCloud) -> Step:
+    fuel.cloud.rewrite(2, servers=["a"])
+    fuel.cloud.sync()
+    fuel.env.overrides.set("servers", ["mine"], node=2)
+    fuel.cloud.sync()
+    fuel.cloud.rewrite(2, servers=["a", "b"])
+    fuel.cloud.sync()
+    return Step("a new value or reason", lambda: fuel.env.overrides.set("servers", ["mine"], node=2, reason="checked"))
+
+
 @causes(FindingKind.NODE_FAILED)
 def lose_node_without_nailgun(fuel: FuelCloud) -> None:
     del fuel.cloud.settings["nailgun"]
@@ -180,13 +191,6 @@ def remove_node_with_raw_override(fuel: FuelCloud) -> None:
 @causes(FindingKind.OVERRIDE_WITHOUT_EFFECT, "forget")
 def set_rule_for_a_node_that_never_comes(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("workers", 9, node=9, new_node=True)
-
-
-@causes(FindingKind.VALUE_HELD_BACK)
-def change_password_under_raw_override(fuel: FuelCloud) -> None:
-    fuel.cloud.put_overrides(2, "astute", {"nova": {"db_password": "old", "port": 3}})
-    fuel.cloud.rewrite(2, nova={"db_password": "new", "port": 1})
-    fuel.cloud.sync()
 
 
 @causes(FindingKind.VALUE_FAILED)

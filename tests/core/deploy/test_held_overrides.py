@@ -107,7 +107,7 @@ def test_failed_removal_of_a_raw_override_is_held_until_a_retry(
     fail_rollout(fuel)
     add_compute(fuel)
     assert list_ports(fuel) == held_ports
-    assert "the removal of nova failed" in fuel.cloud.cli("status").err
+    assert "the removal of nova.port failed" in fuel.cloud.cli("status").err
     fuel.deploy(retry=True)
     assert (list_ports(fuel), read_rules(fuel).holds) == ([1] * 4, ())
 

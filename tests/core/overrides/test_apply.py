@@ -51,7 +51,7 @@ def test_an_entry_that_moved_to_another_file_is_not_pruned(cloud: Cloud) -> None
     assert sync_and_read_workers(cloud) == [4, 4]
     assert (
         "taken over from the file or rule set a"
-        in cloud.cli("override", "apply", write_overrides_file(cloud, WORKERS, name="b")).out
+        in cloud.cli("override", "apply", write_overrides_file(cloud, WORKERS, name="b"), "--force").out
     )
     assert sync_and_read_workers(cloud) == [4, 4]
     assert cloud.env.overrides.apply(write_overrides_file(cloud), prune=True).change is None
@@ -65,7 +65,8 @@ def test_an_entry_that_is_deleted_from_an_export_is_pruned(cloud: Cloud, tmp_pat
     overrides.set("workers", 4, all_nodes=True)
     cloud.sync()
     path.write_text(overrides.export().text)
-    result = overrides.apply(path)
+    assert "unless you pass --force" in cloud.cli("override", "apply", path).err
+    result = overrides.apply(path, force=True)
     assert len(result.taken_over) == 1
     assert result.value_changes == ()
     overrides.set("workers", 7, node=2)
@@ -198,13 +199,14 @@ def test_apply_records_one_change_and_a_dry_run_writes_nothing(cloud: Cloud) -> 
 
 @pytest.mark.slow
 @sqlite_only
-def test_only_a_takeover_with_a_different_value_needs_force(cloud: Cloud) -> None:
+def test_every_takeover_needs_force(cloud: Cloud) -> None:
     overrides = cloud.env.overrides
     overrides.set("workers", 5, all_nodes=True)
     for entry in (WORKERS, "key: workers, value: 5, all: true, data_source: astute"):
         with pytest.raises(TakeoverError):
             overrides.apply(write_overrides_file(cloud, entry))
-    assert overrides.apply(write_overrides_file(cloud, "key: workers, value: '5', all: true")).taken_over
+    path = write_overrides_file(cloud, "key: workers, value: '5', all: true")
+    assert (overrides.apply(path).change, len(overrides.apply(path, force=True).taken_over)) == (None, 1)
     assert overrides.apply(write_overrides_file(cloud, "key: workers, value: 6, all: true")).change
     result = overrides.apply(write_overrides_file(cloud, WORKERS, name="b"), force=True)
     assert [rule.value for rule in result.taken_over] == [6]
@@ -215,7 +217,8 @@ def test_only_a_takeover_with_a_different_value_needs_force(cloud: Cloud) -> Non
 @pytest.mark.slow
 @sqlite_only
 def test_apply_keeps_a_temporary_rule_of_someone_else(cloud: Cloud) -> None:
-    cloud.env.overrides.set("workers", 8, all_nodes=True, duration="1h")
+    cloud.env.overrides.apply(write_overrides_file(cloud, WORKERS))
+    cloud.env.overrides.set("workers", 8, all_nodes=True, duration="1h", force=True)
     cloud.env.overrides.apply(
         write_overrides_file(cloud, WORKERS, f"{WORKERS}, until: 2020-01-01"), prune=True, force=True
     )
@@ -321,7 +324,7 @@ def test_each_rule_is_shown_with_the_one_it_replaces(cloud: Cloud) -> None:
     entries = (WORKERS, f"{WORKERS}, until: 2027-03-01")
     cloud.env.overrides.apply(write_overrides_file(cloud, *entries))
     path = write_overrides_file(cloud, *(f"{entry}, reason: new" for entry in entries), name="b")
-    output = cloud.cli("override", "apply", path).out
+    output = cloud.cli("override", "apply", path, "--force").out
     _, *rule_sections = output.split("Set ")
     assert [section.count("replaces") for section in rule_sections] == [1, 1]
 
@@ -338,7 +341,11 @@ def test_other_rules_are_named_and_kept_and_differ_from_a_complete_file(cloud: C
     cloud.env.overrides.apply(path)
     arguments = ("override", "apply", path, "--prune", "--force", "--exit-code")
     result = cloud.cli(*arguments)
-    assert (result.code, "does not declare" in result.err, "left unchanged: extra" in result.err) == (
+    assert (
+        result.code,
+        "does not declare" in result.err,
+        "left unchanged: the raw override of extra" in result.err,
+    ) == (
         ExitCode.OK,
         False,
         bool(header),

@@ -66,7 +66,7 @@ def list_revisions(storage: OverrideStorage) -> list[int]:
 
 def locate_archive(storage: OverrideStorage) -> DocumentAddress:
     definitions = storage.client.get_definitions(require_environment(storage.client, 5), include_history=True)
-    return DocumentAddress(5, (), HISTORY_DATA_SOURCE, definitions[HISTORY_DATA_SOURCE].id, innermost=False)
+    return DocumentAddress(5, (), HISTORY_DATA_SOURCE, definitions[HISTORY_DATA_SOURCE].id)
 
 
 def test_old_changes_are_archived_in_batches_until_they_are_too_old(storage: OverrideStorage) -> None:

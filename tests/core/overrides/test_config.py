@@ -9,7 +9,6 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.edits import NotOverriddenError
 from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
-from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.overrides.validate.values import TypeMismatchError
 from configdb_sync.errors import SettingsError, UnavailableError
@@ -21,14 +20,15 @@ sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
 @pytest.mark.slow
-def test_raw_override_blocks_a_rule_without_copying_its_value(cloud: Cloud) -> None:
+def test_raw_override_and_a_rule_share_a_block(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.port", 2, all_nodes=True)
-    rule_status, raw_status = cloud.env.config.override({"nova.db_password": "raw"}, node="Server 2").statuses
-    assert isinstance(rule_status.override, Rule)
-    assert (rule_status.nodes["2"].state, raw_status.nodes["2"].state) == (State.BLOCKED, State.PENDING)
-    assert cloud.read_overrides(2) == {"nova": {"db_password": "raw", "port": 1}}
+    (status,) = cloud.env.config.override({"nova.db_password": "raw"}, node="Server 2").statuses
+    assert (status.nodes["2"].state, cloud.read_effective(2)["nova"]) == (
+        State.PENDING,
+        {"db_password": "raw", "port": 2},
+    )
     cloud.env.config.remove_override("nova.db_password", node=2)
-    assert cloud.read_overrides(2) == {"nova": {"db_password": "old", "port": 2}}
+    assert cloud.read_effective(2)["nova"] == {"db_password": "old", "port": 2}
 
 
 @pytest.mark.slow
@@ -45,7 +45,8 @@ def test_raw_override_equal_to_a_rule_stays_when_the_rule_is_removed(cloud: Clou
 @sqlite_only
 def test_writing_back_a_document_does_not_turn_rules_into_raw_overrides(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, all_nodes=True)
-    cloud.env.config.override([(None, cloud.read_overrides(2) | {"extra": 1})], data_source="astute", node=2)
+    document = cloud.env.config.get("astute", level="nodes=2", kind="overrides")
+    cloud.env.config.override([(None, document | {"extra": 1})], data_source="astute", node=2)
     cloud.env.overrides.unset("workers", all_nodes=True)
     assert cloud.read_overrides(2) == {"extra": 1}
 
@@ -69,14 +70,12 @@ def test_environment_level_override_is_rendered_at_once(cloud: Cloud) -> None:
 
 
 @sqlite_only
-def test_nested_key_is_overridden_for_the_environment_only_within_a_whole_block(cloud: Cloud) -> None:
-    result = cloud.cli("config", "override", "--set", "nova.port=4")
-    assert "would hide every other key in nova" in result.err
-    assert cloud.read_overrides(None) == {}
-    cloud.put_overrides(None, "astute", {"nova": {"port": 3, "host": "a"}})
+def test_nested_key_that_is_overridden_for_the_environment_keeps_its_siblings(cloud: Cloud) -> None:
     assert cloud.cli("config", "override", "--set", "nova.port=4").code == ExitCode.OK
     assert cloud.cli("config", "override", "--node", 2, "--set", "nova.port=5").code == ExitCode.OK
-    assert [cloud.read_effective(node)["nova"] for node in (1, 2)] == [{"port": port, "host": "a"} for port in (4, 5)]
+    assert [cloud.read_effective(node)["nova"] for node in (1, 2)] == [
+        {"db_password": "old", "port": port} for port in (4, 5)
+    ]
 
 
 @pytest.mark.slow
@@ -153,8 +152,7 @@ def test_partial_write_is_recorded_and_can_be_undone(cloud: Cloud) -> None:
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(ConfigDBClient, "put_overrides", fail_for_node_2)
-        with pytest.raises(UnavailableError):
-            cloud.env.config.override({"workers": 4}, node=[1, 2])
+        assert cloud.env.config.override({"workers": 4}, node=[1, 2]).errors
     assert cloud.read_overrides(1) == {"workers": 4}
     cloud.env.history.undo()
     assert cloud.read_overrides(1) == {}
@@ -209,9 +207,8 @@ def test_rule_that_replaces_a_synced_raw_override_starts_as_synced(cloud: Cloud)
     assert [str(status.nodes["1"]) for status in cloud.env.overrides.list()] == ["synced"]
 
 
-def test_raw_override_that_another_tool_has_replaced_has_no_author(cloud: Cloud) -> None:
-    """The other tool adds no history entry, so the newest entry describes an older value."""
+def test_raw_override_that_another_tool_has_replaced_loses_its_author(cloud: Cloud) -> None:
     cloud.env.config.override({"workers": 4}, data_source="astute", node=2, reason="ticket 7")
     assert [status.to_output().reason for status in cloud.env.overrides.list()] == ["ticket 7"]
     cloud.put_overrides(2, "astute", {"workers": 8})
-    assert [status.to_output().author for status in cloud.env.overrides.list()] == [None]
+    assert [status.to_output().author for status in cloud.env.overrides.list()] == ["another tool"]

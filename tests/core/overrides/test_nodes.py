@@ -100,19 +100,18 @@ def test_replace_never_overwrites_a_different_rule(cloud: Cloud) -> None:
 
 @pytest.mark.slow
 @sqlite_only
-def test_replace_reports_raw_overrides_and_rules_from_files(cloud: Cloud, tmp_path: Path) -> None:
+def test_replace_moves_raw_overrides_and_reports_rules_from_files(cloud: Cloud, tmp_path: Path) -> None:
     cloud.env.overrides.set("workers", 4, node=2)
     file = tmp_path / "site.yaml"
     file.write_text(run_successfully(cloud, "override", "export"))
-    run_successfully(cloud, "override", "apply", file)
+    run_successfully(cloud, "override", "apply", file, "--force")
     cloud.put_overrides(2, "astute", {"workers": 4, "nova": {"port": 9}})
 
     replacement = cloud.env.nodes.replace(2, 1)
 
-    assert [address.key for address in replacement.raw_overrides] == ["nova"]
     assert f"file {read_rules(cloud).rules[0].manager}" in replacement.warnings[0]
-    assert cloud.read_overrides(1) == {"workers": 4}
-    with pytest.raises(NoSuchRuleError, match="raw overrides are not moved"):
+    assert [cloud.read_effective(node_id)["nova"]["port"] for node_id in (1, 2)] == [9, 1]
+    with pytest.raises(NoSuchRuleError, match="no rules to move"):
         cloud.env.nodes.replace(2, 1)
 
 

@@ -73,7 +73,7 @@ def test_first_override_of_one_key_reaches_all_nodes(cloud: Cloud, api: Api) -> 
 def test_rules_stay_on_top_of_the_environments_override(cloud: Cloud, api: Api) -> None:
     cloud.env.overrides.set("nova.port", 8, node=2)
     api.request_ok("PUT", build_url(), {"nova": {"port": 9, "host": "a"}})
-    assert read_effective(api, "nova") == [{"port": 9, "host": "a"}, {"port": 8, "host": "a"}]
+    assert read_effective(api, "nova") == [{"db_password": "old", "port": port, "host": "a"} for port in (9, 8)]
 
 
 @pytest.mark.parametrize("levels", ["nodes=%{uid}", "nodes=%{fqdn}"])
@@ -137,20 +137,11 @@ def test_other_environments_keep_the_merge_of_tuning_box(api: Api) -> None:
     assert api.request_ok("GET", f"{NODE}/values?effective") == {"debug": False}
 
 
-def test_every_kind_of_write_warns_about_a_literal_key(
-    cloud: Cloud, api: Api, caplog: pytest.LogCaptureFixture
-) -> None:
-    """The status, the body and the stored document stay as in tuning-box."""
+def test_every_kind_of_write_refuses_a_literal_key(cloud: Cloud, api: Api) -> None:
     key = "nova.conf:DEFAULT/debug"
-    writes: tuple[tuple[str, str, object, bool], ...] = (
-        ("PUT", build_url(), {key: True}, True),
-        ("PUT", build_url(), {"workers": 3}, False),
-        ("PATCH", build_url(2, "overrides/keys/set"), [[key, True]], True),
-        ("POST", build_url(None, "overrides/history/1/revert"), ..., True),
-    )
-    for method, url, body, is_warned in writes:
-        response = api(method, url, body)
-        assert response.status_code == 204
-        assert ("nova_config" in str(response.headers.getlist("X-Configdb-Warning"))) == is_warned
-    assert cloud.read_overrides(None) == {key: True}
-    assert "nova_config" in caplog.text
+    for response in (
+        api("PUT", build_url(), {key: True}),
+        api("PATCH", build_url(2, "overrides/keys/set"), [[key, True]]),
+    ):
+        assert (response.status_code, "nova_config" in response.text) == (409, True)
+    assert cloud.read_overrides(None) == cloud.read_overrides(2) == {}

@@ -265,12 +265,10 @@ def test_queries_name_a_node_that_the_last_full_sync_did_not_find(
 
 
 @pytest.mark.slow
-def test_raw_override_warns_that_it_blocks_a_rule_in_the_same_block(synced_cli: CommandLine) -> None:
+def test_raw_override_leaves_a_rule_in_the_same_block_alone(synced_cli: CommandLine) -> None:
     assert synced_cli("override", "set", "nova.workers=8", "--all").code == ExitCode.OK
     result = synced_cli("config", "override", "--node", 1, "--set", "nova.debug=true")
-    assert "Blocked rule: nova.workers" in result.out
-    assert "nova.workers: 8 -> 4" in result.out
-    assert "Warning: the rule on nova.workers for all nodes is blocked" in result.out
+    assert ("nova.debug: false -> true" in result.out, "nova.workers" in result.out) == (True, False)
 
 
 @pytest.mark.slow

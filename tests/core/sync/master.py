@@ -137,6 +137,12 @@ class Master:
         )
         assert storage.write_rules(current.apply(change), *storage.read_rules_document())
 
+    def lose_rules(self) -> None:
+        """Remove the rules without a trace in the history."""
+        storage = self.storage
+        rule_set = replace(storage.read_rules(), rules=(), history=())
+        assert storage.write_rules(rule_set, *storage.read_rules_document(), has_history_entry=False)
+
     def lose_records(self, *data_sources: str) -> None:
         """Delete the node's records of these data sources, by default of all."""
         self.records.save("1", dict.fromkeys(data_sources or self.records.load("1"), EMPTY_RECORD))

@@ -594,15 +594,10 @@ def test_override_cannot_change_a_nodes_identity(cli: CommandLine, nodes_dir: Pa
     before = snapshot_contents(nodes_dir)
     address = ("--env", 5, "-r", "astute", "--level", "role=compute", "--level", "nodes=2")
     text = json.dumps({key: value, "debug": True})
-    assert cli("config", "override", *SKIP_TYPO_CHECKS, *address, "--type", "json", "--value", text).code == 0
-    for _ in range(2):
-        code, output = sync(cli, nodes_dir, *levels, "--node", 2)
-        assert code == ExitCode.PARTIAL
-        assert "node 2, file astute.yaml" in output
-        assert snapshot_contents(nodes_dir) == before
-    assert cli("config", "rm-override", *address, "--key", key).code == 0
+    result = cli("config", "override", *SKIP_TYPO_CHECKS, *address, "--type", "json", "--value", text)
+    assert (result.code, "identifies the node" in result.err) == (ExitCode.USAGE, True)
     assert sync(cli, nodes_dir, *levels).code == ExitCode.OK
-    assert "debug: true" in (nodes_dir / "node-2/etc/astute.yaml").read_text()
+    assert snapshot_contents(nodes_dir) == before
 
 
 @pytest.mark.slow

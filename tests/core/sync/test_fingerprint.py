@@ -27,7 +27,7 @@ texts = st.lists(st.text(max_size=4), max_size=2).map(tuple)
 levels = st.lists(st.tuples(st.text(), st.text()), max_size=2).map(tuple)
 names = st.none() | st.text(max_size=4)
 nodes = st.builds(Node, st.text(), levels, names, names, texts)
-scopes = levels | st.sampled_from([Scope("all"), Scope("role", "compute"), Scope("node", "2")])
+scopes = st.sampled_from([None, Scope("level", "/"), Scope("all"), Scope("role", "compute"), Scope("node", "2")])
 warnings = st.lists(
     st.builds(OverrideWarning, st.sampled_from(WarningKind), texts, st.text(), scopes, names), max_size=2
 )
@@ -209,7 +209,7 @@ def test_skipped_node_has_the_notes_of_its_written_file(master: Master, parsed_f
 
 
 def test_messages_about_a_change_are_not_repeated(master: Master) -> None:
-    master.sync_override("globals", {"use_syslog": "ours"})
+    master.sync_override("globals", {"added": "ours"})
     master.edit("globals", "ours", "edited")
     master.client.put_values(*master.locate("astute"), {**master.get_values("astute"), "foreign": 1})
     (repaired,), (skipped,) = master.sync().nodes, master.sync().nodes
@@ -231,7 +231,7 @@ def test_override_that_arrives_during_a_write_is_not_hidden(master: Master, step
 
 def test_edit_right_after_a_write_is_not_hidden(master: Master) -> None:
     master.sync()
-    master.set_overrides("globals", {"use_syslog": "ours"})
+    master.set_overrides("globals", {"added": "ours"})
     master.sync_with("after-write", lambda: master.edit("globals", "ours", "edited"))
     master.sync(stage=Stage.POST)
-    assert master.read("globals")["use_syslog"] == "ours"
+    assert master.read("globals")["added"] == "ours"

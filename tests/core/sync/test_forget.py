@@ -75,7 +75,7 @@ def test_preview_changes_nothing(cli: CommandLine, nodes_dir: Path) -> None:
     preview = cli("node", "forget", "--env", 5, "--from", nodes_dir)
     assert preview.code == ExitCode.OK
     assert "node 3 (node-3.example.com)" in preview.out
-    assert "raw overrides: use_syslog\n    last set by" in preview.out
+    assert "raw override in globals of use_syslog for level /nodes/3/ by" in preview.out
     assert "because" in preview.out
     assert "astute: values of 7 keys" in preview.out
     assert "--delete" in preview.out
@@ -270,7 +270,7 @@ def test_forget_works_without_etags_or_history(cli: CommandLine, nodes_dir: Path
     override_use_syslog(cli, "3")
     shutil.rmtree(nodes_dir / "node-3")
     result = cli("node", "forget", "--env", 5, "--from", nodes_dir)
-    assert "raw overrides: use_syslog\n" in result.out
+    assert "raw override in globals of use_syslog" in result.out
     forget(cli, "--from", nodes_dir, "--delete", "--remove-overrides")
     assert forget(cli, "--from", nodes_dir)["nodes"] == []
     assert get_stored_json(cli, "2", "astute") != "{}"

@@ -239,7 +239,7 @@ class TestOverridesOfWhichOnlyTheMarkerIsLeft:
         master.set_rules(build_rule("debug", "verbose"))
         master.sync()
         master.lose_records()
-        master.set_rules()
+        master.lose_rules()
         master.set_overrides("astute", {})
         master.client.put_values(*master.locate("astute"), {})
 

@@ -1,7 +1,6 @@
 """Whatever happens to the records, an override is never uploaded, and the node's own value is never lost."""
 
 from collections.abc import Callable
-from dataclasses import replace
 
 import pytest
 
@@ -132,11 +131,10 @@ def test_value_is_masked_only_if_its_rule_is_lost_too(master: Master, *, is_rule
     master.set_rules(build_rule("region", "CANARY-ours"))
     master.sync()
     master.lose_records()
-    master.set_rules()
-    if not is_rule_known:
-        storage = master.storage
-        forgetful = replace(storage.read_rules(), history=())
-        assert storage.write_rules(forgetful, *storage.read_rules_document(), has_history_entry=False)
+    if is_rule_known:
+        master.set_rules()
+    else:
+        master.lose_rules()
     assert ("CANARY" in str(master.build_run(accept=Accept.CONFIGDB).plan())) is is_rule_known
 
 

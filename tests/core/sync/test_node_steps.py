@@ -189,6 +189,12 @@ class TestIdentity:
         assert (list_errors(report), report.writes) == ([], 0)
         assert [warning.kind for warning in report.nodes[0].plan.warnings] == [WarningKind.BLOCKED]
 
+    def test_stored_rule_on_the_identity_is_not_written(self, master: Master) -> None:
+        master.sync()
+        master.set_rules(build_rule("uid", "2"))
+        report = master.sync()
+        assert (list_errors(report), report.writes) == ([NodeFileError], 0)
+
     def test_file_of_another_fuel_release_is_not_created(self, master: Master) -> None:
         master.get_path("node").write_text(BARE_ASTUTE)
         master.get_path("cluster").write_text("debug: false")

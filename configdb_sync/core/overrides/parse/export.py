@@ -121,7 +121,7 @@ def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
     proposals = [build_proposal_to_recreate(rule, rules, nodes, view.now) for rule in rules]
     entries = tuple(build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
     content = FileContent(
-        version=1, name=name, environment=view.storage.environment_id, complete=True, overrides=entries
+        version=2, name=name, environment=view.storage.environment_id, complete=True, overrides=entries
     )
     return ExportResult(
         text=format_file(content),

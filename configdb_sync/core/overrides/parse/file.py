@@ -100,7 +100,7 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
 class FileContent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
     """The override rules of one environment, for `configdb-sync override apply FILE`."""
 
-    version: Literal[1]
+    version: Literal[1, 2]
     # The name does not default to the file name, because two files called overrides.yaml would then prune each other's
     # rules.
     name: Annotated[

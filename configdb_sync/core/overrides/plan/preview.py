@@ -117,7 +117,7 @@ def find_value_warnings(
     """Yield warnings if edited values are hidden from a node, or will be replaced by the next sync."""
     for edit in edits:
         source = edit.address.data_source
-        if edit.address.innermost:
+        if edit.address.levels[-1:] == rendering.data.node.levels[-1:]:
             message = "the next sync overwrites this edit with the values from the node's file"
             yield OverrideWarning(WarningKind.NO_EFFECT, (), message)
         values = {key: value for key in edit.changed_keys if (value := get_value(edit.after, key)) is not ABSENT}

@@ -99,7 +99,7 @@ class HistoryArchive:
         definition = self.client.get_definitions(environment, include_history=True).get(HISTORY_DATA_SOURCE)
         if definition is None:
             return None
-        return DocumentAddress(self.environment_id, (), HISTORY_DATA_SOURCE, definition.id, innermost=False)
+        return DocumentAddress(self.environment_id, (), HISTORY_DATA_SOURCE, definition.id)
 
     def _create(self) -> DocumentAddress:
         """Create the data source in an extra component, which works even with tuning-box 0.1.0."""

@@ -577,7 +577,7 @@ class OverrideStorage:
     def _build_address(self, levels: LevelPath, source: str) -> DocumentAddress:
         if source not in self.definitions:
             raise UnknownNameError(f"environment {self.environment_id} has no data source {source!r}")
-        return DocumentAddress(self.environment_id, levels, source, self.definitions[source], innermost=True)
+        return DocumentAddress(self.environment_id, levels, source, self.definitions[source])
 
 
 def _digest_blocks(documents: Documents) -> frozenset[BlockDigest]:

@@ -406,7 +406,7 @@ class RemovedNodeCleaner:
 
     def _build_address(self, levels: LevelPath, data_source: str) -> DocumentAddress:
         definition_id = self._storage.definitions[data_source]
-        return DocumentAddress(self._environment_id, levels, data_source, definition_id, innermost=bool(levels))
+        return DocumentAddress(self._environment_id, levels, data_source, definition_id)
 
 
 def _find_overridable_keys(records: Collection[Record], values: Document, overrides: Document) -> set[str]:

@@ -247,7 +247,7 @@ class RemoteEnvironment:
 
     def _update_root_bookkeeping(self, update: changes.Transform) -> None:
         assert self.bookkeeping_id is not None
-        root = DocumentAddress(self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self.bookkeeping_id, innermost=False)
+        root = DocumentAddress(self._environment_id, (), BOOKKEEPING_DATA_SOURCE, self.bookkeeping_id)
         changes.update_document(self._client, root, update)
 
     @property

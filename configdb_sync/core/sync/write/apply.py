@@ -241,7 +241,7 @@ class NodeApplier:
         if definition_id is None:
             raise UnexpectedResponseError("the data source was created, but ConfigDB does not list it")
         environment, levels = self.node.options.environment, self.node.remote.levels
-        return DocumentAddress(environment, levels, data_source, definition_id, innermost=True)
+        return DocumentAddress(environment, levels, data_source, definition_id)
 
     def verify_effective_data(self) -> None:
         """Check that the effective data of each changed document matches the plan."""

@@ -136,9 +136,7 @@ def _list_node_changes(
     storage = OverrideStorage.open(documents.get_client(), environment_id)
     masker = documents.load_masker(environment_id, node.levels)
     addresses = [
-        DocumentAddress(
-            environment_id, node.levels, file.data_source, storage.definitions[file.data_source], innermost=True
-        )
+        DocumentAddress(environment_id, node.levels, file.data_source, storage.definitions[file.data_source])
         for file in files
         if file.data_source in storage.definitions
     ]
