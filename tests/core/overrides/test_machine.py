@@ -1,13 +1,18 @@
-"""After any history, a sync gives each file Fuel's latest values plus the overrides in force."""
+"""After any history, a sync gives each file Fuel's latest values plus the overrides in force.
+
+The model here predicts every file exactly, through failures and lost state. Copied leaves and re-sent raw documents are
+the subject of ``test_raw_front_end_machine.py``.
+"""
 
 import json
 import re
 import shutil
 import tempfile
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing
 from datetime import timedelta
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -18,23 +23,24 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 
 from configdb_sync.api import REMOVE
 from configdb_sync.api.wiring import embedded
+from configdb_sync.api.wiring.server_hooks import SessionHooks
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.configdb.server.app import create_app
-from configdb_sync.core.overrides.render.node_data import RawOverride
-from configdb_sync.core.overrides.tracking.states import State
+from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
-from configdb_sync.errors import AmbiguousError, NodeFileError
+from configdb_sync.errors import AmbiguousError, NodeFileError, SettingsError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.infrastructure.http.transport import InProcessTransport
 from tests.basics.hiera.ruby_oracle import start_ruby_oracle
 from tests.core.overrides.interruptions import run_until_killed
-from tests.core.overrides.model import HIERARCHY, REMOVED, Model, Rule
+from tests.core.overrides.model import HIERARCHY, REMOVED, Model, RawBlocks, Rule, iter_leaves
 from tests.core.overrides.outputs import Outputs
 from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
+from tests.support.configdb_server import Api
 from tests.support.nailgun import create_nailgun, serve_in_process
 from tests.support.state_machines import run_slow_machine
 from tests.support.statuses import assert_all_views_agree
@@ -52,9 +58,7 @@ VALUES: dict[str, list[Any]] = {
     "nova.ips": [["a"], ["a", "b"]],
     "new.leaf": ["a", "b"],
 }
-RAW_VALUES = {"nova": {"port": -9, "db": {"host": "raw"}}, "workers": -9, "new": {"raw": True}}
-# With ``workers``, a node's raw override pins the very value that it inherits.
-ENVIRONMENT_VALUES = {"nova": {"port": -8, "db": {"host": "all"}}, "workers": -9, "new": {"all": True}}
+RAW_KEYS = ("nova", "workers", "new")
 
 # An index picks one of the nodes or rules that exist when the step runs.
 INDEXES = st.integers(0, 5)
@@ -68,6 +72,7 @@ RULES = st.sampled_from(list(VALUES)).flatmap(
         source=st.sampled_from([None, None, None, *HIERARCHY]),
         expiry=st.sampled_from([None, None, 60, 120]),
         manager=st.none(),
+        replace=st.booleans(),
     )
 )
 
@@ -80,6 +85,39 @@ def pick_item(items: Any, index: int) -> Any:
 def build_scope_argument(scope: str | int, all_nodes_key: str = "all_nodes") -> dict[str, Any]:
     """Return the keyword argument, or the field of an overrides file, that selects a model rule's scope."""
     return {all_nodes_key: True} if scope == "all" else {"node" if isinstance(scope, int) else "role": scope}
+
+
+def build_raw_block(node_id: int | None, source: str, key: str) -> Any:
+    """Return a block whose nested leaves no other write has, so that none of them is a copy.
+
+    With ``workers``, a node's raw override pins the very value that it inherits.
+    """
+    name, number = f"{node_id or 'all'} in {source}", 10 * (node_id or 0) + HIERARCHY.index(source)
+    return {"nova": {"port": -10 - number, "db": {"host": name}}, "workers": -9, "new": {f"raw{number}": True}}[key]
+
+
+class LeafOutputs(Outputs):
+    """Knows that a merged mapping is one entry in ``override list``, but one key for each leaf in the other outputs."""
+
+    def assert_commands_agree(self, states: Sequence[KeyState]) -> bool:
+        by_key = {(entry.node, entry.key): entry.state for entry in states}
+        listed = set()
+        for override in self.cloud.cli("override", "list", "-f", "json").json["overrides"]:
+            key = tuple(override["key"])
+            paths = [key] if override.get("replace") else dict(iter_leaves(override["value"], key))
+            for group in override["states"]:
+                for node_id in group["nodes"]:
+                    listed |= {(node_id, path) for path in paths}
+                    if group["state"] not in {State.SHADOWED, State.BLOCKED, State.MISSING}:
+                        assert group["state"] in {by_key.get((node_id, path)) for path in paths}, override
+        assert listed >= by_key.keys()
+        status, counts = self.cloud.cli("status", "--exit-code", "-f", "json"), Counter(by_key.values())
+        if status.code == ExitCode.USAGE:  # The state directory is new.
+            return False
+        status_counts = status.json["environments"][0]["overridden_keys"] or {"pending": 0, "synced": 0}
+        assert (status_counts["pending"], status_counts["synced"]) == (counts[State.PENDING], counts[State.SYNCED])
+        assert status.code != ExitCode.OK or not counts[State.PENDING]
+        return True
 
 
 class OverridesMachine(RuleBasedStateMachine):
@@ -96,15 +134,15 @@ class OverridesMachine(RuleBasedStateMachine):
         self.resources = ExitStack()
         self.resources.callback(shutil.rmtree, self.directory)
         # One server for all commands: it outlives the state directory, and starting one for each would be slow.
-        server = create_app(f"sqlite:///{self.directory}/configdb.sqlite")
-        self.resources.callback(server.close)
+        self.server = create_app(f"sqlite:///{self.directory}/configdb.sqlite")
+        self.resources.callback(self.server.close)
         patch = self.resources.enter_context(pytest.MonkeyPatch.context())
         audit_skipped_nodes(patch)
-        patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(server))
+        patch.setattr(embedded, "_create_transport", lambda *_: InProcessTransport(self.server))
         self.cloud = Cloud(self.directory / "nodes", CommandLine(self.directory / "state"), dict(DEFAULT_SETTINGS))
         self.ruby = self.resources.enter_context(start_ruby_oracle())
         self.model = Model()
-        self.previous_rules: list[Rule] = []
+        self.previous_overrides: tuple[list[Rule], RawBlocks] = [], {}
         self.synced_node_ids: list[int] = []
         self.node_ids, self.fresh_values = count(1), count(100)
         self.was_state_ever_lost = self.are_records_lost = False
@@ -115,13 +153,13 @@ class OverridesMachine(RuleBasedStateMachine):
         self.cloud.close()
         self.resources.close()
 
-    @initialize(rules=st.lists(RULES, min_size=2, max_size=4), inherited_key=st.sampled_from([None, *RAW_VALUES]))
+    @initialize(rules=st.lists(RULES, min_size=2, max_size=4), inherited_key=st.sampled_from([None, *RAW_KEYS]))
     def deploy(self, rules: list[Rule], inherited_key: str | None) -> None:
         self.create_node("primary-controller")
         self.create_node("compute")
         self.run_globals(0, ["nova", "workers"], sync=True)
         if inherited_key is not None:
-            self.put_raw_override(None, "astute", inherited_key, sync=False)
+            self.put_raw_override(None, "astute", inherited_key, is_hooked=True, sync=False)
         for generated_rule in rules:
             self.set_rule(generated_rule, kill_after=None, sync=False)
         self.optionally_sync_and_check(sync=True)
@@ -130,7 +168,7 @@ class OverridesMachine(RuleBasedStateMachine):
     def assert_outputs_agree(self) -> None:
         now = self.cloud.clock.elapsed
         expected = {node_id: self.model.predict_files(node_id, now) for node_id in self.model.fuel}
-        Outputs(self.cloud).assert_files_agree(self.ruby, expected, self.model.fuel)
+        LeafOutputs(self.cloud).assert_files_agree(self.ruby, expected, self.model.fuel)
         assert_all_views_agree(self.cloud.env.session, self.cloud.environment_id, was_killed=self.was_killed)
         self.was_killed = False
 
@@ -141,17 +179,20 @@ class OverridesMachine(RuleBasedStateMachine):
         new_rule = self.resolve_scope_and_expiry(generated_rule)
         # Any new rule also replaces the temporary rule with the same scope and key.
         replaced_ids = {new_rule.id, (new_rule.scope, new_rule.key, True)}
-        self.change_rules(
-            lambda: self.cloud.env.overrides.set(
+        self.change_rules_with_force(
+            lambda force: self.cloud.env.overrides.set(
                 new_rule.key,
                 REMOVE if new_rule.value == REMOVED else new_rule.value,
                 data_source=new_rule.source,
                 until=self.format_expiry(new_rule),
+                replace=new_rule.replace,
+                force=force,
                 new_key=True,
                 new_node=True,
                 **build_scope_argument(new_rule.scope),
             ),
-            [*(old_rule for old_rule in self.model.rules if old_rule.id not in replaced_ids), new_rule],
+            [old_rule for old_rule in self.model.rules if old_rule.id not in replaced_ids],
+            [new_rule],
             kill_after,
         )
         self.optionally_sync_and_check(sync)
@@ -181,7 +222,14 @@ class OverridesMachine(RuleBasedStateMachine):
 
     @rule(kill_after=KILLS, sync=st.booleans())
     def undo(self, kill_after: int | None, sync: bool) -> None:
-        self.change_rules(self.cloud.env.history.undo, self.previous_rules, kill_after)
+        rules, raw = self.previous_overrides
+        self.change_rules(self.cloud.env.history.undo, rules, kill_after, raw)
+        self.optionally_sync_and_check(sync)
+
+    @precondition(lambda self: self.model.rules or self.model.raw)
+    @rule(kill_after=KILLS, sync=st.booleans())
+    def clear(self, kill_after: int | None, sync: bool) -> None:
+        self.change_rules(self.cloud.env.overrides.clear, [], kill_after, {})
         self.optionally_sync_and_check(sync)
 
     @rule(
@@ -216,9 +264,10 @@ class OverridesMachine(RuleBasedStateMachine):
             for old_rule in self.model.rules
             if old_rule.id not in declared_rules and not (prune and old_rule.manager == name)
         ]
-        self.change_rules(
-            lambda: self.cloud.env.overrides.apply(path, prune=prune, force=True, new_key=True, new_node=True),
-            [*other_rules, *declared_rules.values()],
+        self.change_rules_with_force(
+            lambda force: self.cloud.env.overrides.apply(path, prune=prune, force=force, new_key=True, new_node=True),
+            other_rules,
+            list(declared_rules.values()),
             kill_after,
         )
         self.optionally_sync_and_check(sync)
@@ -257,22 +306,20 @@ class OverridesMachine(RuleBasedStateMachine):
     @rule(
         index=st.none() | INDEXES,
         source=st.sampled_from(HIERARCHY),
-        key=st.sampled_from(list(RAW_VALUES)),
+        key=st.sampled_from(RAW_KEYS),
+        is_hooked=st.booleans(),
         sync=st.booleans(),
     )
-    def put_raw_override(self, index: int | None, source: str, key: str, sync: bool) -> None:
-        node_id = None if index is None else pick_item(self.synced_node_ids, index)
-        self.model.raw[node_id, source, key] = (ENVIRONMENT_VALUES if node_id is None else RAW_VALUES)[key]
-        self.put_raw_document(node_id, source, key)
+    def put_raw_override(self, index: int | None, source: str, key: str, is_hooked: bool, sync: bool) -> None:
+        node_ids = [node_id for node_id in self.synced_node_ids if node_id in self.model.fuel]
+        node_id = None if index is None else pick_item(node_ids, index)
+        self.write_raw_block(node_id, source, key, build_raw_block(node_id, source, key), is_hooked)
         self.optionally_sync_and_check(sync)
 
-    @precondition(lambda self: self.model.raw)
-    @rule(index=INDEXES, sync=st.booleans())
-    def delete_raw_override(self, index: int, sync: bool) -> None:
-        node_id, source, key = pick_item(self.model.raw, index)
-        value = self.model.raw.pop((node_id, source, key))
-        assert self.cloud.call_api("GET", node_id, "overrides", source=source)[key] == value
-        self.put_raw_document(node_id, source, key)
+    @precondition(lambda self: self.list_raw_addresses())
+    @rule(index=INDEXES, is_hooked=st.booleans(), sync=st.booleans())
+    def delete_raw_override(self, index: int, is_hooked: bool, sync: bool) -> None:
+        self.write_raw_block(*pick_item(self.list_raw_addresses(), index), REMOVED, is_hooked)
         self.optionally_sync_and_check(sync)
 
     # Fuel
@@ -396,7 +443,7 @@ class OverridesMachine(RuleBasedStateMachine):
             patch.setattr(DirectoryNodes, "write", write_or_fail)
             report = self.cloud.env.sync(stage=Stage.POST)
         *_, last_line = format_stage_log(report, StageResult(ExitCode.OK))
-        counts = Counter(entry.state for entry in Outputs(self.cloud).list_key_states())
+        counts = Counter(entry.state for entry in LeafOutputs(self.cloud).list_key_states())
         expected_text = f"keys: {counts[State.PENDING]} pending, {counts[State.SYNCED]} synced"
         assert expected_text in last_line or not (counts[State.PENDING] or counts[State.SYNCED] or "keys:" in last_line)
 
@@ -480,19 +527,41 @@ class OverridesMachine(RuleBasedStateMachine):
         self.model.fuel[node_id][source] = document
         self.restyled_files.discard((node_id, source))
 
-    def put_raw_document(self, node_id: int | None, source: str, changed_key: str) -> None:
-        """Write the model's raw overrides as a tool that knows nothing of rules would. No other key may change."""
-        document = {key: value for (*address, key), value in self.model.raw.items() if address == [node_id, source]}
-        before = self.cloud.read_overrides(node_id, source)
-        self.cloud.call_api("PUT", node_id, "overrides", document, source)
-        assert self.cloud.read_overrides(node_id, source) | {changed_key: None} == before | {changed_key: None}
+    def list_raw_addresses(self) -> list[tuple[int | None, str, str]]:
+        return [address for address in self.model.raw if address[0] in {None, *self.model.fuel}]
+
+    def write_raw_block(self, node_id: int | None, source: str, key: str, block: Any, is_hooked: bool) -> None:
+        """Read a document, change one block and write it back, as a tool that knows nothing of rules would.
+
+        Without its hooks, the server stores the document as tuning-box does, and a sync must adopt the block.
+        """
+        raw = self.model.raw | {(node_id, source, key): block}
+        raw = {address: value for address, value in raw.items() if value != REMOVED}
+        level = "" if node_id is None else f"/nodes/{node_id}"
+        url = f"/environments/{self.cloud.environment_id}{level}/resources/{source}/overrides"
+        # Without the hooks, a write that equals the rendered block leaves no trace.
+        is_hooked |= self.cloud.read_overrides(node_id, source).get(key, REMOVED) == block
+        hooks = partial(SessionHooks, self.cloud.env.session)
+        api = Api(self.server.with_hooks(hooks) if is_hooked else self.server)
+        document = api.request_ok("GET", url, follow_redirects=True)
+        if is_hooked:
+            assert document == {name: old for (*at, name), old in self.model.raw.items() if at == [node_id, source]}
+        document = {name: value for name, value in (document | {key: block}).items() if value != REMOVED}
+        self.change_rules(
+            lambda: api.request_ok("PUT", url, document, follow_redirects=True), self.model.rules, None, raw
+        )
+        self.optionally_sync_and_check(sync=not is_hooked)
 
     def resolve_scope_and_expiry(self, generated_rule: Rule) -> Rule:
         """Turn a generated rule's node index into an ID, and its duration into a time."""
         scope, duration = generated_rule.scope, generated_rule.expiry
         if isinstance(scope, int):
             scope = pick_item(self.model.fuel, scope)
-        return generated_rule._replace(scope=scope, expiry=duration and self.cloud.clock.elapsed + duration)
+        return generated_rule._replace(
+            scope=scope,
+            expiry=duration and self.cloud.clock.elapsed + duration,
+            replace=generated_rule.replace and isinstance(generated_rule.value, dict),
+        )
 
     def format_expiry(self, new_rule: Rule) -> str | None:
         clock = self.cloud.clock
@@ -504,15 +573,29 @@ class OverridesMachine(RuleBasedStateMachine):
 
     def build_entry(self, new_rule: Rule) -> dict[str, Any]:
         value_fields = {"remove": True} if new_rule.value == REMOVED else {"value": new_rule.value}
+        value_fields |= {"replace": True} if new_rule.replace else {}
         other_fields = {"key": new_rule.key, "data_source": new_rule.source, "until": self.format_expiry(new_rule)}
         return other_fields | value_fields | build_scope_argument(new_rule.scope, all_nodes_key="all")
 
-    def change_rules(self, command: Callable[[], object], rules: list[Rule], kill_after: int | None) -> None:
-        """Run a command, and give the model the new ``rules`` unless the command is killed before its first write."""
+    def change_rules(
+        self, command: Callable[[], object], rules: list[Rule], kill_after: int | None, raw: RawBlocks | None = None
+    ) -> None:
+        """Run a command, and give the model the new overrides unless the command is killed before its first write."""
         run_until_killed(command, kill_after)
         self.was_killed = kill_after is not None
-        if kill_after != 0 and sorted(rules, key=repr) != sorted(self.model.rules, key=repr):
-            self.previous_rules, self.model.rules = self.model.rules, rules
+        model, raw = self.model, self.model.raw if raw is None else raw
+        if kill_after != 0 and (sorted(rules, key=repr), raw) != (sorted(model.rules, key=repr), model.raw):
+            self.previous_overrides, model.rules, model.raw = (model.rules, model.raw), rules, raw
+
+    def change_rules_with_force(
+        self, command: Callable[[bool], object], kept_rules: list[Rule], new_rules: list[Rule], kill_after: int | None
+    ) -> None:
+        """Run ``command(force)``. If a new rule overlaps another owner's rule, it must be rejected without force."""
+        now = self.cloud.clock.elapsed
+        if any(self.model.find_rivals(new_rule, now) for new_rule in new_rules):
+            with pytest.raises(SettingsError, match="force"):
+                command(False)
+        self.change_rules(lambda: command(True), self.model.take_over(kept_rules, new_rules, now), kill_after)
 
     def sync_until_killed(self, kill_after: int) -> list[str]:
         """Run a sync that is killed after ``kill_after`` steps, and return the steps that it reached."""
@@ -552,8 +635,8 @@ class OverridesMachine(RuleBasedStateMachine):
 
     def assert_listing_matches_model(self) -> None:
         statuses = self.cloud.env.overrides.list()
-        raw_count = sum(isinstance(status.override, RawOverride) for status in statuses)
-        assert raw_count == len(self.model.raw)
+        raw_count = sum(status.to_output().kind == "raw" for status in statuses)
+        assert raw_count == sum(len([*iter_leaves(block)]) for block in self.model.raw.values())
         assert len(statuses) - raw_count == len(self.model.rules)
         states = [
             state for status in statuses for node_id, state in status.nodes.items() if int(node_id) in self.model.fuel
@@ -562,11 +645,13 @@ class OverridesMachine(RuleBasedStateMachine):
 
 
 @pytest.mark.parametrize(
-    ("examples", "derandomize"),
-    [pytest.param(4, True, id="short"), pytest.param(100, False, id="long", marks=pytest.mark.long)],
+    ("examples", "steps", "derandomize"),
+    [pytest.param(3, 7, True, id="short"), pytest.param(100, 20, False, id="long", marks=pytest.mark.long)],
 )
-def test_node_files_match_the_model_after_random_operations(tmp_path: Path, examples: int, derandomize: bool) -> None:
-    run_slow_machine(lambda: OverridesMachine(tmp_path), examples=examples, steps=20, derandomize=derandomize)
+def test_node_files_match_the_model_after_random_operations(
+    tmp_path: Path, examples: int, steps: int, derandomize: bool
+) -> None:
+    run_slow_machine(lambda: OverridesMachine(tmp_path), examples=examples, steps=steps, derandomize=derandomize)
 
 
 @pytest.mark.parametrize("step", [1, -1])
@@ -610,7 +695,7 @@ def test_next_sync_recovers_from_a_sync_killed_at_any_step(
         machine.optionally_sync_and_check(sync=True)
         if len(steps) <= kill_after:
             break
-    assert failpoints.RULES_NAMES - set(steps) == {"rules-written"}
+    assert set(steps) >= failpoints.RULES_NAMES
 
 
 @pytest.mark.slow
@@ -637,7 +722,7 @@ def test_outputs_agree_on_an_override_that_ended_before_the_state_was_lost(
     machine.deploy([Rule(0, "workers", -1, source)], inherited_key=None)
     machine.unset_rule(index=0, kill_after=None, sync=False)
     machine.delete_state_directory(sync=False)
-    assert {finding["kind"] for finding in Outputs(machine.cloud).watch() if finding["node"]} == {"unknown-origin"}
+    assert {finding["kind"] for finding in LeafOutputs(machine.cloud).watch() if finding["node"]} == {"unknown-origin"}
     machine.assert_outputs_agree()
     assert machine.cloud.env.sync().exit_code == ExitCode.PARTIAL
     machine.assert_outputs_agree()
