@@ -11,6 +11,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.core.inventory.keys import iter_leaves
 from configdb_sync.core.overrides.tracking.states import KeyState, State
 from configdb_sync.operations.status.gauges import render_gauges
 from configdb_sync.operations.status.parameters import MatrixQuery
@@ -62,11 +63,14 @@ class Outputs:
         by_key = {(entry.node, entry.key): entry.state for entry in states}
         listed = set()
         for override in self.cloud.cli("override", "list", "-f", "json").json["overrides"]:
+            # A merged mapping is one entry here, but one key for each leaf in the other outputs.
+            key = tuple(override["key"])
+            paths = [key] if override.get("replace") else dict(iter_leaves(override["value"], key))
             for group in override["states"]:
-                keys = {(node_id, tuple(override["key"])) for node_id in group["nodes"]}
-                listed |= keys
-                if group["state"] not in {State.SHADOWED, State.BLOCKED, State.MISSING}:
-                    assert {by_key.get(key) for key in keys} == {group["state"]}, override
+                for node_id in group["nodes"]:
+                    listed |= {(node_id, path) for path in paths}
+                    if group["state"] not in {State.SHADOWED, State.BLOCKED, State.MISSING}:
+                        assert group["state"] in {by_key.get((node_id, path)) for path in paths}, override
         assert listed >= by_key.keys()
         status, counts = self.cloud.cli("status", "--exit-code", "-f", "json"), Counter(by_key.values())
         if status.code == ExitCode.USAGE:  # The state directory is new.

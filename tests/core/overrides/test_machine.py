@@ -9,7 +9,7 @@ import re
 import shutil
 import tempfile
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import ExitStack, closing
 from datetime import timedelta
 from functools import partial
@@ -28,7 +28,7 @@ from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.configdb.server.app import create_app
-from configdb_sync.core.overrides.tracking.states import KeyState, State
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.sync.stages import StageResult, format_stage_log
 from configdb_sync.errors import AmbiguousError, NodeFileError, SettingsError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
@@ -96,30 +96,6 @@ def build_raw_block(node_id: int | None, source: str, key: str) -> Any:
     return {"nova": {"port": -10 - number, "db": {"host": name}}, "workers": -9, "new": {f"raw{number}": True}}[key]
 
 
-class LeafOutputs(Outputs):
-    """Knows that a merged mapping is one entry in ``override list``, but one key for each leaf in the other outputs."""
-
-    def assert_commands_agree(self, states: Sequence[KeyState]) -> bool:
-        by_key = {(entry.node, entry.key): entry.state for entry in states}
-        listed = set()
-        for override in self.cloud.cli("override", "list", "-f", "json").json["overrides"]:
-            key = tuple(override["key"])
-            paths = [key] if override.get("replace") else dict(iter_leaves(override["value"], key))
-            for group in override["states"]:
-                for node_id in group["nodes"]:
-                    listed |= {(node_id, path) for path in paths}
-                    if group["state"] not in {State.SHADOWED, State.BLOCKED, State.MISSING}:
-                        assert group["state"] in {by_key.get((node_id, path)) for path in paths}, override
-        assert listed >= by_key.keys()
-        status, counts = self.cloud.cli("status", "--exit-code", "-f", "json"), Counter(by_key.values())
-        if status.code == ExitCode.USAGE:  # The state directory is new.
-            return False
-        status_counts = status.json["environments"][0]["overridden_keys"] or {"pending": 0, "synced": 0}
-        assert (status_counts["pending"], status_counts["synced"]) == (counts[State.PENDING], counts[State.SYNCED])
-        assert status.code != ExitCode.OK or not counts[State.PENDING]
-        return True
-
-
 class OverridesMachine(RuleBasedStateMachine):
     """Applies each step to a real workspace and to the model.
 
@@ -168,7 +144,7 @@ class OverridesMachine(RuleBasedStateMachine):
     def assert_outputs_agree(self) -> None:
         now = self.cloud.clock.elapsed
         expected = {node_id: self.model.predict_files(node_id, now) for node_id in self.model.fuel}
-        LeafOutputs(self.cloud).assert_files_agree(self.ruby, expected, self.model.fuel)
+        Outputs(self.cloud).assert_files_agree(self.ruby, expected, self.model.fuel)
         assert_all_views_agree(self.cloud.env.session, self.cloud.environment_id, was_killed=self.was_killed)
         self.was_killed = False
 
@@ -443,7 +419,7 @@ class OverridesMachine(RuleBasedStateMachine):
             patch.setattr(DirectoryNodes, "write", write_or_fail)
             report = self.cloud.env.sync(stage=Stage.POST)
         *_, last_line = format_stage_log(report, StageResult(ExitCode.OK))
-        counts = Counter(entry.state for entry in LeafOutputs(self.cloud).list_key_states())
+        counts = Counter(entry.state for entry in Outputs(self.cloud).list_key_states())
         expected_text = f"keys: {counts[State.PENDING]} pending, {counts[State.SYNCED]} synced"
         assert expected_text in last_line or not (counts[State.PENDING] or counts[State.SYNCED] or "keys:" in last_line)
 
@@ -722,7 +698,7 @@ def test_outputs_agree_on_an_override_that_ended_before_the_state_was_lost(
     machine.deploy([Rule(0, "workers", -1, source)], inherited_key=None)
     machine.unset_rule(index=0, kill_after=None, sync=False)
     machine.delete_state_directory(sync=False)
-    assert {finding["kind"] for finding in LeafOutputs(machine.cloud).watch() if finding["node"]} == {"unknown-origin"}
+    assert {finding["kind"] for finding in Outputs(machine.cloud).watch() if finding["node"]} == {"unknown-origin"}
     machine.assert_outputs_agree()
     assert machine.cloud.env.sync().exit_code == ExitCode.PARTIAL
     machine.assert_outputs_agree()

@@ -236,6 +236,19 @@ def test_stale_document_does_not_bring_an_old_password_back(tool: Tool, node_id:
 
 
 @both_servers
+@pytest.mark.parametrize("suffix", ["overrides", "values?effective"])
+def test_block_that_was_read_before_a_rotation_does_not_bring_the_password_back(tool: Tool, suffix: str) -> None:
+    tool.put(2, {"rabbit": {"user": "ops"}})
+    tool.sync_and_read()
+    block = tool.get(2, suffix)["rabbit"]
+    for password in ("second-secret", "third-secret"):
+        change_rabbit_in_fuel(tool.cloud, {"password": password})
+        tool.sync_and_read()
+    tool.put(2, {"rabbit": block | {"user": "edited"}})
+    assert tool.sync_and_read() == predict_rabbit(2, {"user": "edited"}, {"password": "third-secret"})
+
+
+@both_servers
 def test_pinned_leaf_stays_pinned_when_fuel_has_had_the_same_value(tool: Tool) -> None:
     for fuel_user in ("ops", "fuel"):
         tool.put(2, {"rabbit": OPS})

@@ -32,6 +32,7 @@ from configdb_sync.core.inventory.keys import (
     parse_key,
 )
 from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.model.raw_documents import RawDocument, build_mapping, is_copy
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
@@ -80,12 +81,15 @@ def validate_raw_block(
     old = next((other for other in related_rules if other.id == rule.id and other.sent), None)
     old_sent, old_values = (old.sent, {leaf.key: leaf.value for leaf in old.leaves}) if old else ({}, {})
     current = _list_current_blocks(rule, [other for other in related_rules if other is not old], nodes, now)
+    retired = {(entry.key, entry.digest) for data in nodes for entry in data.ledger.retired if entry.key[1:]}
     pinned, changed = {}, {}
     for key, leaf in iter_leaves(rule.value, rule.key):
         is_same = is_json_equal(leaf, get_value(old_sent, key))
         if key in old_values and (is_same or is_json_equal(leaf, old_values[key])):
             pinned[key] = old_values[key]
-        elif any(is_prefix(key, path) for path in proposal.named) or not (is_same or is_copy(key, leaf, current)):
+        elif any(is_prefix(key, path) for path in proposal.named) or not (
+            is_same or is_copy(key, leaf, current) or (key, compute_digest(leaf)) in retired
+        ):
             _check_not_a_path(key, nodes, read_samples)
             check_value(key, leaf)
             changed[key] = leaf

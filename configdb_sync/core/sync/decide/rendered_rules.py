@@ -4,14 +4,15 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from itertools import product
 
-from configdb_sync.basics.common.jsonvalues import is_json_equal
+from configdb_sync.basics.common.jsonvalues import find_changed_paths, is_json_equal
+from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.data_sources import SUFFIX
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.model.ledger import CopiedValue, Ledger
+from configdb_sync.core.overrides.model.ledger import CopiedValue, KeyDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.options.node_services import find_missing_types
@@ -79,7 +80,18 @@ def render_rules(
         lists = frozenset(entry for rule in active_rules for entry in find_changed_lists(data, rule, replaced_values))
         data = replace(data, ledger=replace(data.ledger, changed_lists=lists))
     ledger = add_copies_to_ledger(data, replaced_values, records, active_rules)
+    ledger = replace(ledger, retired=frozenset(_iter_retired_secrets(data, replaced_values)))
     return rule_set, render(replace(data, ledger=ledger), rule_set, rules.now)
+
+
+def _iter_retired_secrets(data: NodeData, stored_values: Documents) -> Iterator[KeyDigest]:
+    """Yield the entries for ``Ledger.retired``, given the values that this sync is about to replace."""
+    keys = {entry.key for entry in data.ledger.rendered}
+    yield from (entry for entry in data.ledger.retired if entry.key[0] in keys)
+    for source, key in product(stored_values, keys):
+        old, new = (get_value(documents, (source, key)) for documents in (stored_values, data.values))
+        for path in filter(is_secret_path, find_changed_paths(old, new, (key,))):
+            yield KeyDigest(path, source, compute_digest(get_value(old, path[1:])))
 
 
 def _may_have_had_overrides(node: OpenNode, ledger: Ledger) -> bool:

@@ -218,6 +218,7 @@ class NodeApplier:
                     copied=ledger.copied,
                     changed_lists=ledger.changed_lists,
                     plugin_copies=ledger.plugin_copies,
+                    retired=ledger.retired,
                 )
             )
 
