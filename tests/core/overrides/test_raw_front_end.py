@@ -37,6 +37,7 @@ INVALID_BLOCKS = [
     pytest.param({"rabbit": {"tls": {"port": "many"}}}, "rabbit.tls.port", id="type"),
     pytest.param({"rabbit": "ops"}, "rabbit", id="scalar-for-mapping"),
     pytest.param({"rabbit.user": "ops"}, "rabbit.user", id="path-as-name"),
+    pytest.param({"configuration": {"nova_config": {"A/b": {"value": {"c": 1}}}}}, "A/b", id="mapping-for-option"),
 ]
 # tuning-box has no executable of its own. `fuel2 config` starts the same application, with a URL from Keystone.
 CLIENT_PROGRAM = """
@@ -246,6 +247,33 @@ def test_block_that_was_read_before_a_rotation_does_not_bring_the_password_back(
         tool.sync_and_read()
     tool.put(2, {"rabbit": block | {"user": "edited"}})
     assert tool.sync_and_read() == predict_rabbit(2, {"user": "edited"}, {"password": "third-secret"})
+
+
+@both_servers
+@pytest.mark.parametrize("between", [{}, {"rabbit": OPS | ROTATED}], ids=["removal", "newer copy"])
+def test_stale_document_is_recognized_after_another_write(tool: Tool, between: dict[str, Any]) -> None:
+    tool.put(2, {"rabbit": OPS})
+    tool.sync_and_read()
+    change_rabbit_in_fuel(tool.cloud, ROTATED)
+    for document in (between, {"rabbit": OPS}):
+        tool.sync_and_read()
+        tool.put(2, document)
+    assert tool.sync_and_read() == predict_rabbit(2, {"user": "ops"}, ROTATED)
+
+
+@embedded_only
+def test_one_nodes_values_do_not_spread_to_the_others(tool: Tool) -> None:
+    own = RABBIT | {"hosts": ["b", "c"]}
+    tool.cloud.rewrite(2, "globals", rabbit=own)
+    before = tool.sync_and_read()
+    for response in (
+        tool.send("PUT", None, "overrides", {"rabbit": own | {"user": "ops"}}),
+        tool.send("PATCH", None, "overrides/keys/set", [["rabbit", "hosts", 0, "x"]]),
+    ):
+        assert (response.status_code, "rabbit.hosts" in response.text) == (409, True)
+    assert tool.sync_and_read() == before
+    tool.put(None, {"rabbit": {"hosts": own["hosts"]}})
+    assert tool.sync_and_read() == [own, own]
 
 
 @both_servers

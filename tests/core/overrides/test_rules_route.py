@@ -16,6 +16,7 @@ from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.history_entries import MAX_HISTORY
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.parse.file import parse_file
+from configdb_sync.core.overrides.validate.ownership import TakeoverError
 from configdb_sync.errors import UnavailableError
 from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
@@ -251,6 +252,17 @@ def test_overlap_needs_force_whoever_came_first(api: AdminEndpoint, name: str, s
     first, second = (entry | {"new_key": True, "change_type": True} for entry in OVERLAPS[name][::step])
     assert put(api, first).status == 200
     assert put(api, second, url="/environments/5/rules/other").status == 409
+
+
+def test_undo_and_node_replacement_do_not_cover_another_owners_key(cloud: Cloud, api: AdminEndpoint) -> None:
+    cloud.env.overrides.set("nova.port", 3, node=[1, 2])
+    removal = cloud.env.overrides.unset("nova.port", node=2).change
+    put(api, {"key": "nova", "value": {"port": 8}, "node": 2})
+    with pytest.raises(TakeoverError):
+        cloud.env.history.undo(removal.revision)
+    with pytest.raises(TakeoverError):
+        cloud.env.nodes.replace(1, 2)
+    assert cloud.read_effective(2)["nova"]["port"] == 8
 
 
 def test_export_that_is_applied_again_leaves_a_tools_rules_alone(cloud: Cloud, api: AdminEndpoint) -> None:

@@ -83,7 +83,7 @@ class Ledger:
         rendered: The blocks that were rendered from rules, or are about to be written. Every other block was stored by
             another tool, and is left alone until it has been adopted.
         synced: Digests of the overridden keys in the files after the last sync. See ``tracking.pending.digest_files``.
-        retired: The secrets in the ``rendered`` blocks that Fuel has since replaced. A tool may have copied them.
+        retired: The secrets that Fuel has replaced while their blocks were rendered. A tool may have copied them.
     """
 
     revision: int = 0

@@ -48,7 +48,8 @@ def move_rules(current: RuleSet, scopes: Mapping[Scope, Scope]) -> list[Rule]:
         if not existing_rule.has_same_effect(rule):
             raise RuleConflictError(
                 f"cannot move the rules, because {existing_rule} differs from the rule for {old_scope}",
-                hint="remove one of the two rules, for example with `configdb-sync override unset KEY --node NODE`",
+                hint="remove one of the two with `configdb-sync override unset KEY --node NODE`, or if it is raw, with"
+                " `configdb-sync config rm-override --node NODE --key KEY`",
             )
     return list(rules_by_id.values())
 
@@ -79,13 +80,15 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
                 if overlapping_rules
                 else suggest_names(format_key(key), map(format_key, existing_keys))
             )
-            if other_scopes := dict.fromkeys(rule.scope for rule in current.rules if rule.key == key):
+            if other_scopes := dict.fromkeys(
+                rule.scope for rule in current.rules if rule.key == key and not rule.scope.is_level
+            ):
                 hint_prefix += f"give {' or '.join(map(_format_selector, other_scopes))}; "
             elif key == ("*",):
                 hint_prefix = "to remove all overrides, see `configdb-sync override clear --dry-run`; "
             raise NoSuchRuleError(
                 f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
-                hint=f"{hint_prefix}`configdb-sync override list` shows rules and raw overrides",
+                hint=f"{hint_prefix}`configdb-sync override list` shows the rules; raw ones need `config rm-override`",
             )
     # Also remove the option's `secret` parameter. Otherwise the option would remain in Hiera, and its value would
     # remain in the service's configuration file.

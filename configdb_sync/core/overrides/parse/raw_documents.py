@@ -4,13 +4,13 @@ In an environment that has been synced, each block of an overrides document beco
 rules, so its documents are written as they are.
 """
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
-from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.edits import has_key, replace_blocks, set_value
 from configdb_sync.configdb.client.model import (
@@ -160,13 +160,26 @@ class RawDocuments:
         if not self.has_rules(address, kind):
             base = changes.read_without_overrides(self.view.storage.client, address)
             return replace_blocks(document, {key[0]: document.get(key[0], base.get(key[0], ABSENT))})
+        parents = self._iter_parents(document, address, key)
+        path, parent = next(parents, ((), None))
+        if isinstance(parent, list) and not all(is_json_equal(parent, other) for _, other in parents):
+            raise SettingsError(
+                f"the list {format_key(path)} differs between the nodes, and a list is overridden as a whole",
+                hint="set the item at each node's level, or give the whole list",
+            )
+        return set_value(document, path, parent if isinstance(parent, list) else {}) if path else dict(document)
+
+    def _iter_parents(
+        self, document: Document, address: DocumentAddress, key: KeyPath
+    ) -> Iterator[tuple[KeyPath, Json]]:
+        """Yield for each node the innermost parent of a key that the node has and the document lacks."""
         for data in self.view.read_nodes(self.find_nodes([address.levels]), key[:1]):
             blocks = get_blocks(render(data, self.rule_set, self.view.now).effective, key[0])
             block = find_base_block(data, blocks, address.data_source, key[0])
             for path in (key[:depth] for depth in range(len(key) - 1, 0, -1)):
                 if isinstance(parent := get_block_value(block, path), dict | list) and not has_key(document, path):
-                    return set_value(document, path, parent if isinstance(parent, list) else {})
-        return dict(document)
+                    yield path, parent
+                    break
 
 
 class RawEditor(RawDocuments):

@@ -42,7 +42,7 @@ from configdb_sync.core.overrides.report.warnings import (
     find_other_name_warnings,
 )
 from configdb_sync.core.overrides.tracking.states import NodeState
-from configdb_sync.core.overrides.validate.ownership import resolve_ownership
+from configdb_sync.core.overrides.validate.ownership import check_restored_rules, resolve_ownership
 from configdb_sync.core.overrides.validate.raw_blocks import validate_raw_block
 from configdb_sync.core.overrides.validate.rules import (
     Proposal,
@@ -159,6 +159,7 @@ class ChangePlanner(OverrideView):
         proposals = [entry for entry in entries if isinstance(entry, Proposal)]
         other_rules = [entry for entry in entries if isinstance(entry, Rule)]
         _check_ids_are_unique([*other_rules, *(proposal.rule for proposal in proposals)])
+        check_restored_rules(current.rules, other_rules, self.now)
         new_proposals = _select_new_values(proposals, current)
         for proposal in new_proposals:
             if not proposal.rule.sent:

@@ -79,6 +79,17 @@ def resolve_ownership(
     return list(rules_by_id.values())
 
 
+def check_restored_rules(old_rules: Collection[Rule], rules: Sequence[Rule], now: datetime) -> None:
+    """Raise ``TakeoverError`` if a rule that an undo or a move brings covers a rule that another owner keeps."""
+    restored = [rule for rule in {*rules} - {*old_rules} if not rule.is_expired(now)]
+    versions = {(rule.id, rule.manager) for rule in rules}
+    try:
+        kept = [rule for rule in old_rules if (rule.id, rule.manager) in versions]
+        resolve_ownership(kept, rules, restored, Ownership.REFUSE, now)
+    except TakeoverError as error:
+        raise replace(error, hint="remove that rule first, or set your value with `override set --force`") from None
+
+
 def _find_overlaps(rule: Rule, other: Rule) -> set[Rule]:
     """Return the leaves of ``rule`` that cover a part of the other rule, or are covered by it."""
     pairs = product(rule.leaves, other.leaves)

@@ -93,6 +93,8 @@ def validate_raw_block(
             _check_not_a_path(key, nodes, read_samples)
             check_value(key, leaf)
             changed[key] = leaf
+    if len(pinned) + len(changed) < len(list(iter_leaves(rule.value))):
+        _check_not_copied_from_one_node(rule, changed.keys() - {*proposal.named}, nodes)
     if changed:
         proposal = replace(proposal, rule=replace(rule, value=build_mapping(changed)[rule.key[0]], sent=None))
         check_proposal(proposal, inventory, [rule.data_source or ""])
@@ -125,6 +127,19 @@ def _list_current_blocks(
         blocks.append(get_value(data.rendered, (source, key)))
         found[tuple(map(id, blocks))] = blocks
     return found.values()
+
+
+def _check_not_copied_from_one_node(rule: Rule, keys: Iterable[KeyPath], nodes: Collection[NodeData]) -> None:
+    """Raise ``InvalidRuleError`` if a block with copies would give all nodes what Fuel gives only some of them."""
+    source, (top_key,) = rule.data_source or "", rule.key
+    blocks = [find_base_block(data, get_blocks(data.values, top_key), source, top_key) for data in nodes]
+    for key in sorted(keys):
+        leaf = get_value(rule.value, key[1:])
+        if {is_json_equal(leaf, get_value(block, key[1:])) for block in blocks} == {True, False}:
+            raise InvalidRuleError(
+                f"{format_key(key)} has Fuel's value for only some nodes, so the block seems to be copied from one",
+                hint=f"send only the keys in {format_key(rule.key)} that all nodes should get",
+            )
 
 
 def _check_not_a_path(

@@ -147,9 +147,10 @@ def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
             hint=f"to keep the option out of its file, set {format_key((*key[:-1], 'ensure'))}=absent",
         )
     items = target if isinstance(target, list) else [target]
-    if get_option_title(key) and any(isinstance(item, dict) for item in items):
+    option = next((key[:depth] for depth in range(len(key) + 1) if get_option_title(key[:depth])), None)
+    if option and (option != key or any(isinstance(item, dict) for item in items)):
         raise InvalidRuleError(
-            f"the value of {format_key(key)} contains a mapping, but an option is text",
+            f"the value of {format_key(option)} contains a mapping, but an option is text",
             hint="""to write JSON to the file, put it in single quotes, as in "KEY='{\\"a\\": 1}'\"""",
         )
     if path := service_options.find_missing_mapping(key, target):

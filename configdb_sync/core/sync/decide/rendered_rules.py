@@ -80,14 +80,13 @@ def render_rules(
         lists = frozenset(entry for rule in active_rules for entry in find_changed_lists(data, rule, replaced_values))
         data = replace(data, ledger=replace(data.ledger, changed_lists=lists))
     ledger = add_copies_to_ledger(data, replaced_values, records, active_rules)
-    ledger = replace(ledger, retired=frozenset(_iter_retired_secrets(data, replaced_values)))
+    ledger = replace(ledger, retired=ledger.retired.union(_iter_retired_secrets(data, replaced_values)))
     return rule_set, render(replace(data, ledger=ledger), rule_set, rules.now)
 
 
 def _iter_retired_secrets(data: NodeData, stored_values: Documents) -> Iterator[KeyDigest]:
-    """Yield the entries for ``Ledger.retired``, given the values that this sync is about to replace."""
+    """Yield the new entries for ``Ledger.retired``, given the values that this sync is about to replace."""
     keys = {entry.key for entry in data.ledger.rendered}
-    yield from (entry for entry in data.ledger.retired if entry.key[0] in keys)
     for source, key in product(stored_values, keys):
         old, new = (get_value(documents, (source, key)) for documents in (stored_values, data.values))
         for path in filter(is_secret_path, find_changed_paths(old, new, (key,))):
