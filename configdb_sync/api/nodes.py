@@ -12,7 +12,7 @@ from configdb_sync.api.wiring.sources import find_last_source, get_provider, lis
 from configdb_sync.core.inventory.discovery import iter_environment_ids
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Names, parse_names, parse_selection
-from configdb_sync.core.overrides.parse.replacement import Replacement, replace_node
+from configdb_sync.core.overrides.parse.commands import Replacement, replace_node
 from configdb_sync.core.overrides.report.results import OverrideStatus
 from configdb_sync.core.sync.cleanup.removed_nodes import ExistingNodes, ForgetResult, RemovedNodeCleaner
 from configdb_sync.errors import SettingsError
@@ -91,8 +91,7 @@ class EnvironmentNodes:
     ) -> Replacement:
         """Move the rules of one node to the node that replaces it.
 
-        The rules keep their metadata, and the move is recorded as one history entry. Raw overrides are never copied,
-        because they are whole blocks that contain the old node's addresses.
+        The rules keep their metadata, and the move is recorded as one history entry. Raw overrides are moved too.
 
         Args:
             old: The node that is being replaced. It does not have to exist anymore.

@@ -29,9 +29,8 @@ from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, Unknown
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
 from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
 from configdb_sync.core.overrides.model.rules import Rule, Scope
-from configdb_sync.core.overrides.parse.commands import NoSuchRuleError
+from configdb_sync.core.overrides.parse.commands import NoSuchRuleError, Replacement
 from configdb_sync.core.overrides.parse.file import InvalidFileError
-from configdb_sync.core.overrides.parse.replacement import Replacement
 from configdb_sync.core.overrides.report.results import (
     ApplyResult,
     ChangeResult,

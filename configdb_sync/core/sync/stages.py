@@ -198,7 +198,7 @@ def _format_override_progress(report: Report) -> str:
     text = f"; overridden keys: {summary.progress}"
     if summary.unknown_reason:
         return f"{text} ({shorten_message(summary.unknown_reason)})"
-    if names := summary.list_waiting_names(report.refused_names):
+    if names := summary.list_waiting_names():
         return (
             f"{text}; not deployed yet: {sanitize_line(format_names(names), _MAX_DETAIL_CHARS)}; after this deployment,"
             f" run `configdb-sync deploy --env {report.environment}`"

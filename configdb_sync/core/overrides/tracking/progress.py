@@ -75,13 +75,10 @@ class DeploymentSummary:
                 groups[entry.key][node_id] = entry
         return dict(sorted(groups.items()))
 
-    def list_waiting_names(self, refused_names: Collection[str] = ()) -> list[str]:
-        """Return the names of the keys that await ``deploy``. Removed overrides have the suffix "(reverted)".
-
-        ``refused_names`` are omitted. They name the failed raw overrides, which must be removed instead.
-        """
+    def list_waiting_names(self, omitted_names: Collection[str] = ()) -> list[str]:
+        """Return the names of the keys that await ``deploy``. Removed overrides have the suffix "(reverted)"."""
         return [
             format_key(key) + (" (reverted)" if all(entry.is_removed for entry in entries.values()) else "")
             for key, entries in self.group_waiting().items()
-            if format_key(key) not in refused_names
+            if format_key(key) not in omitted_names
         ]

@@ -7,8 +7,7 @@ from datetime import datetime
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.truth import NoTruthValue
-from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.overrides.report.warnings import WarningKind
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.overrides.tracking.observations import NodeObservation
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeySources
@@ -135,12 +134,6 @@ class Report(NoTruthValue):
             for entry in (node.observation.keys if node.observation else ())
             if entry.changed_sources
         }
-
-    @property
-    def refused_names(self) -> set[str]:
-        """The keys of the failed raw overrides that a sync cannot block, and that ``deploy`` refuses."""
-        warnings = (warning for node in self.nodes for warning in node.plan.warnings)
-        return {format_key(entry.key) for entry in warnings if entry.kind is WarningKind.FAILED and entry.data_source}
 
     @property
     def uploads(self) -> int:

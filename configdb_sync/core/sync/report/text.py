@@ -90,7 +90,7 @@ def _render_undeployed_keys(report: Report) -> Iterator[str]:
     outstanding = {(node_id, entry.key) for node_id, entry in summary.iter_keys() if entry.state.is_outstanding}
     # Without Nailgun, the summary omits removed overrides.
     keys = {key for node_id, key in report.changed_keys if summary.unknown_reason or (node_id, key) in outstanding}
-    if names := sorted(set(map(format_key, keys)) - report.refused_names):
+    if names := sorted(set(map(format_key, keys))):
         location = " on the master" if summary.unknown_reason else ""
         yield Note(
             f"The change to {sanitize_line(format_names(names))} takes effect when you"
