@@ -68,16 +68,15 @@ def test_override_and_remove_a_key(run_command: ConfigDBCommands) -> None:
     assert "no longer overridden: debug" in run_command("config rm-override", "--key", "debug").stdout
     assert run_command("config get", "--key", "debug").stdout == "false\n"
     with pytest.raises(
-        SettingsError, match=r"debug is not overridden .*nothing is overridden.*`configdb-sync override list --env 7`"
+        SettingsError, match=r"debug has no raw override at /nodes/46/.*`configdb-sync override list --env 7`"
     ):
         run_command("config rm-override", "--key", "debug")
 
 
 @pytest.mark.slow
-def test_nested_override_copies_its_whole_top_level_key_and_warns(run_command: ConfigDBCommands) -> None:
+def test_nested_override_copies_its_whole_top_level_key_where_nothing_is_synced(run_command: ConfigDBCommands) -> None:
     result = run_command("config override", "--key", "block.x", "--value", "9", "--type", "int")
     assert "overridden: block." in result.stdout
-    assert "frozen" in result.stderr
     assert json.loads(run_command("config get", "--overrides").stdout) == {"block": {"x": 9, "y": [1, 2]}}
     run_command("config override", "--key", 'block."z.z"', "--type", "null")
     assert json.loads(run_command("config get", "--overrides").stdout) == {"block": {"x": 9, "y": [1, 2], "z.z": None}}
@@ -95,15 +94,14 @@ def test_removing_all_overrides_requires_the_all_keys_option(run_command: Config
     with pytest.raises(SettingsError, match="give either --key or --all-keys"):
         run_command("config rm-override", "--key", "new", "--yes")
     assert "no longer overridden: debug, new" in run_command("config rm-override", "--all-keys").stdout
-    with pytest.raises(SettingsError, match="no raw overrides"):
+    with pytest.raises(SettingsError, match="no raw override"):
         run_command("config rm-override", "--yes")
 
 
 @pytest.mark.slow
-def test_set_at_a_node_suggests_override(run_command: ConfigDBCommands) -> None:
+def test_set_changes_a_nested_key(run_command: ConfigDBCommands) -> None:
     result = run_command("config set", "--key", "block.x", "--value", "5", "--type", "int")
     assert "set: block.x" in result.stdout
-    assert "configdb-sync override" in result.stdout
     assert json.loads(run_command("config get", "--values", "--key", "block").stdout) == {"x": 5, "y": [1, 2]}
     root_result = run_command("config set", "--key", "new.deep", "--value", "v", "--type", "str", node=None)
     assert "Warning" not in root_result.output

@@ -170,8 +170,8 @@ def test_replacing_a_rule_that_a_file_manages_is_reported(cloud: Cloud, tmp_path
     run_override(cloud, "set workers=3 --all")
     file = tmp_path / "tuning.yaml"
     file.write_text(cloud.cli("override", "export").out)
-    run_override(cloud, f"apply {file}")
-    assert "taken over from the file" in run_override(cloud, "set workers=4 --all")
+    run_override(cloud, f"apply {file} --force")
+    assert "taken over from the file" in run_override(cloud, "set workers=4 --all --force")
 
 
 @pytest.mark.slow
@@ -180,7 +180,7 @@ def test_replacing_a_rule_that_a_file_manages_is_reported(cloud: Cloud, tmp_path
     [
         ("set workers=4 --node 1", "Unchanged"),
         ("set workers=5 --role controller", "shadowed by"),
-        ("set workers=5 --node 2", "blocked by"),
+        ("set workers=5 --node 2", "shadowed by the raw override"),
         ("set workers=5 --node 9 --new-node", "no known node"),
     ],
 )
@@ -208,15 +208,15 @@ def test_list_shows_rules_and_raw_overrides(cloud: Cloud) -> None:
     cloud.put_overrides(2, "astute", {"nova": {"db_password": "CANARY"}})
     run_override(cloud, f"set nova.port=2 --all --reason '\x1b[2J{'long ' * 30}'")
     rule_row, raw_row = list_overrides(cloud)
-    assert [(state["state"], state["nodes"]) for state in rule_row["states"]] == [
-        ("pending", ["1"]),
-        ("blocked", ["2"]),
-    ]
+    assert [(state["state"], state["nodes"]) for state in rule_row["states"]] == [("pending", ["1", "2"])]
     assert (raw_row["kind"], raw_row["level"], raw_row["data_source"]) == ("raw", "/nodes/2/", "astute")
     assert [row["kind"] for row in list_overrides(cloud, "--role", "controller")] == ["rule"]
-    assert [line.split()[0] for line in cloud.cli("override", "list").out.splitlines()] == ["key", "nova.port", "nova"]
+    assert [line.split()[0] for line in cloud.cli("override", "list").out.splitlines()] == [
+        "key",
+        "nova.port",
+        "nova.db_password",
+    ]
     text = run_override(cloud, "list") + run_override(cloud, "list --details")
-    assert "blocked by" in text
     assert "(raw)" in text
     assert "\\u001b" in text
     assert "CANARY" not in text

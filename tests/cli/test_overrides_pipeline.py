@@ -136,7 +136,9 @@ def test_pipeline_previews_applies_prunes_and_detects_drift(runner: Runner) -> N
     assert runner("schedule")["drift"].code == ExitCode.OK
 
     master = runner.directory / "master"
-    assert processes.run(master, "override", "set", "kombu_compression=bz2", "--all").returncode == ExitCode.OK
+    assert (
+        processes.run(master, "override", "set", "kombu_compression=bz2", "--all", "--force").returncode == ExitCode.OK
+    )
     code, output = runner("schedule")["drift"]
     assert code == ExitCode.DRIFT, output
     assert '"bz2" -> "gzip"' in output

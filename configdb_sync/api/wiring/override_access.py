@@ -27,7 +27,6 @@ from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import lock_environment
 from configdb_sync.infrastructure.store.records import load_edited_keys, load_written_values
-from configdb_sync.infrastructure.store.runs import RunStore
 lazy from configdb_sync.tenants.registry import Registry
 lazy from configdb_sync.tenants.task import TaskOwners
 
@@ -89,9 +88,9 @@ def start_finishing_changes(
     """Render what interrupted changes have left, in the background. A failure is left to the next change or sync."""
 
     def finish() -> None:
-        with OptionalSteps().attempt(Step.STATUS), closing(session.open_database()) as database:
-            for environment_id in sorted(RunStore(database, session.clock).list_synced_environments()):
-                with suppress(ConfigDBSyncError), open_client() as client:
+        with OptionalSteps().attempt(Step.STATUS), open_client() as client:
+            for environment_id in sorted(client.list_fuel_environment_ids()):
+                with suppress(ConfigDBSyncError):
                     if OverrideStorage.open(client, environment_id).read_rules_document()[0].get("unfinished"):
                         with open_editor(replace(session, shared_client=client), environment_id) as editor:
                             editor.finish()

@@ -21,7 +21,7 @@ from configdb_sync.core.overrides.model.history_entries import FAILURE_ACTION
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import ALL_NODES, Scope, Target
-from configdb_sync.core.overrides.plan.planner import ChangePlanner, list_keys
+from configdb_sync.core.overrides.plan.planner import ChangePlanner, list_edited_levels, list_keys
 from configdb_sync.core.overrides.plan.request import ChangeRequest, HoldRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render
@@ -129,6 +129,8 @@ class OverrideEditor(ChangePlanner):
             adoption = self.adopt_and_hold(self._check_rules_not_lost(self.storage.parse_rules(document)), paths)
             if not adoption.is_changed or self._store(adoption.rule_set, document, etag, has_history_entry=True):
                 self._finish_adoption(adoption, document)
+                if adoption.is_changed and adoption.rule_set.watched_keys:
+                    self._require_access().record_held(self.summarize_holds(adoption.rule_set))
                 return adoption
         raise _build_contention_error()
 
@@ -149,6 +151,8 @@ class OverrideEditor(ChangePlanner):
             scopes = [ALL_NODES] if request.node_ids is None else [Scope("node", name) for name in request.node_ids]
             keys = request.keys | current.watched_keys
             node_data = list(self.read_nodes(self.select_nodes(map(Target, scopes)), keys))
+            if (paths := list_edited_levels(node_data, current)) and self.store_adoption(paths).is_changed:
+                continue
             hold_editor = self.build_hold_editor(current, node_data)
             request.edit(hold_editor)
             rule_set = hold_editor.rule_set

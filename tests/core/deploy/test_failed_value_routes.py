@@ -211,7 +211,7 @@ def test_held_mapping_does_not_delay_a_rule_on_another_option(fuel: FuelCloud) -
     fuel.env.overrides.set(KEY, BAD, node=[2, 3])
     fuel.env.deploy()
     mapping = {NEW_OPTION: {"value": 5}, other_title: {"value": 6}}
-    fuel.env.overrides.set("configuration.nova_config", mapping, node=[2, 3])
+    fuel.env.overrides.set("configuration.nova_config", mapping, node=[2, 3], replace=True)
     fuel.env.overrides.set(format_option_key(other_title), 7, role="compute")
     fuel.engine.deploy_changes(force=True)
     assert [fuel.get_node(3).options.get(title) for title in (NEW_OPTION, other_title)] == [None, 7]

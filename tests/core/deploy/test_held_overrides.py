@@ -66,7 +66,7 @@ def read_rules(fuel: FuelCloud) -> RuleSet:
 def list_stored_values(fuel: FuelCloud) -> list[Any]:
     with open_tracker(fuel.env.session, fuel.env.id) as tracker:
         versions = decode_versions(tracker.store.load_versions()).values()
-    return sorted(override.target for version in versions for override in version.copies.overrides)
+    return sorted(override.target for version in versions for override in version.copies.rules)
 
 
 def delete_versions(fuel: FuelCloud) -> None:
@@ -173,7 +173,7 @@ def test_sync_notices_that_another_tool_has_removed_the_failed_value(fuel: FuelC
     fail_rollout(fuel)
     fuel.cloud.put_overrides(None, "astute", {})
     assert (list_ports(fuel), read_rules(fuel).holds) == ([1] * 3, ())
-    assert "nova = " not in fuel.cloud.cli("status").err
+    assert "nova.port = " not in fuel.cloud.cli("status").err
 
 
 def test_replacement_of_the_only_failed_node_does_not_get_the_value(fuel: FuelCloud) -> None:
@@ -199,7 +199,7 @@ def test_copy_of_a_secret_raw_override_is_masked(fuel: FuelCloud) -> None:
     fuel.cloud.put_overrides(None, "astute", {})
     fail_rollout(fuel)
     result = fuel.cloud.cli("config", "get", "-r", "bookkeeping", "-f", "json")
-    assert ('"address"' in result.out, secret in result.out) == (True, False)
+    assert ('"copies"' in result.out, secret in result.out) == (True, False)
 
 
 class TestStoredVersions:
@@ -225,7 +225,7 @@ class TestStoredVersions:
         fuel.env.overrides.set("nova.db_password", Secret(secret), all_nodes=True)
         write_raw(fuel, {"db_password": secret, "port": 4})
         fuel.deploy()
-        fuel.env.overrides.set("nova", MAPPING | {"port": 5}, all_nodes=True)
+        fuel.env.overrides.set("nova", MAPPING | {"port": 5}, all_nodes=True, replace=True)
         fail_rollout(fuel)
         assert secret in str(read_rules(fuel).to_document()["holds"])
         for command in ("create acme", f"move admin acme --env {fuel.env.id} -r astute", "delete acme --retention 0"):
@@ -235,7 +235,7 @@ class TestStoredVersions:
         assert (secret in str(read_rules(fuel).to_document()), list_stored_values(fuel)) == (False, [])
 
     @pytest.mark.parametrize("kind", ["rule", "raw"])
-    def test_that_are_missing_are_replaced_by_a_former_rule_or_the_files(
+    def test_that_are_missing_are_replaced_by_a_former_rule(
         self, fuel: FuelCloud, kind: str, caplog: pytest.LogCaptureFixture
     ) -> None:
         def set_port(port: int) -> None:
@@ -250,6 +250,6 @@ class TestStoredVersions:
         set_port(999)
         delete_versions(fuel)
         fail_rollout(fuel)
-        assert ("is not on record for nodes 1, 2, 3" in caplog.text) == (kind == "raw")
+        assert "is not on record" not in caplog.text
         add_compute(fuel)
         assert list_ports(fuel) == [4] * 4

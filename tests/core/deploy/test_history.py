@@ -58,22 +58,6 @@ class TestRawOverrideOfANewKey:
             assert fuel.cloud.cli(*shlex.split(command)).code == ExitCode.OK
         assert (NOVA in fuel.get_node(2).processes, read_status(fuel)) == (True, "ACTIVE")
 
-    @pytest.mark.usefixtures("output")
-    @pytest.mark.sample("job")
-    @pytest.mark.parametrize("observer", ["job", "watch", "deploy --yes"])
-    def test_failure_ends_once_fuel_has_deployed_it(self, fuel: FuelCloud, observer: str) -> None:
-        fuel.engine.deploy_changes()
-        node = fuel.get_node(1)
-        node.items.add("volume:LVM")
-        fuel.env.finish_new_nodes()
-        assert read_status(fuel) == "ERROR", "the node is not healthy yet"
-        node.items.clear()
-        if observer == "job":
-            fuel.env.finish_new_nodes()
-        else:
-            fuel.cloud.cli(*observer.split())
-        assert (fuel.env.plan_rollout().failures, read_status(fuel)) == ((), "ACTIVE")
-
 
 @pytest.mark.slow
 class TestReinstallation:

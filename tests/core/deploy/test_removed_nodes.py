@@ -93,7 +93,7 @@ def test_data_of_a_removed_node_is_kept_until_it_is_forgotten(overridden: FuelCl
     assert "Status:    removed" in cloud.cli("node", "show", 3).out
     assert ("external_ntp",) in [status.key for status in cloud.env.overrides.list()]
     assert "node 3 was removed" in cloud.cli("override", "set", "workers=1", "--node", 3).err
-    assert "external_ntp in astute" in cloud.cli("node", "replace", "node-3.example.com", 2, "--dry-run").out
+    assert 'external_ntp = "b" in astute' in cloud.cli("node", "replace", "node-3.example.com", 2, "--dry-run").out
     assert "not found" not in cloud.cli("override", "unset", "nova.port", "--node", "node-3.example.com", "--sync").out
 
     assert cloud.env.nodes.forget(remove=True, remove_overrides=True).forgotten_ids == ("3",)

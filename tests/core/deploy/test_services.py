@@ -191,7 +191,7 @@ def test_removal_gets_fuels_value_from_a_task_that_does_not_read_the_key(fuel: F
 def test_removal_that_only_the_sync_finds_needs_confirmation(fuel: FuelCloud) -> None:
     fuel.cloud.rewrite(2, configuration={"nova_config": {"a/b": {"value": 1}}})
     fuel.cloud.sync()
-    fuel.env.overrides.set("configuration.nova_config", {"c/d": {"value": 2}}, node=2)
+    fuel.env.overrides.set("configuration.nova_config", {"c/d": {"value": 2}}, node=2, replace=True)
     report = fuel.env.deploy(confirm=lambda plan: not plan.keys["2"][0].dropped_options)
     assert (report.is_declined, {script for script, _ in fuel.bus.calls}) == (True, {"health", "read"})
 

@@ -26,7 +26,6 @@ def test_clear_removes_rules_and_raw_overrides_in_one_change(cloud: Cloud) -> No
 
     preview = cloud.cli("override", "clear", "--dry-run")
     assert all(key in preview.out for key in ("workers", "nova.conf:DEFAULT/debug", "everywhere", "extra"))
-    assert ("cannot be undone" in preview.out) == cloud.is_tuning_box
     assert len(cloud.env.overrides.list()) == 5
 
     assert cloud.cli("override", "clear", "--yes", "--sync").code == ExitCode.OK
@@ -34,9 +33,8 @@ def test_clear_removes_rules_and_raw_overrides_in_one_change(cloud: Cloud) -> No
     assert "has no overrides" in cloud.cli("override", "list").out
     assert "has no overrides" in cloud.cli("override", "clear").out
 
-    if not cloud.is_tuning_box:
-        assert cloud.cli("history", "undo", "last", "--sync").code == ExitCode.OK
-        assert snapshot_contents(cloud.root) == overridden_files
+    assert cloud.cli("history", "undo", "last", "--sync").code == ExitCode.OK
+    assert snapshot_contents(cloud.root) == overridden_files
 
 
 @sqlite_only

@@ -3,7 +3,8 @@
 import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor
-from configdb_sync.core.overrides.plan.request import ChangeRequest
+from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
+from configdb_sync.core.overrides.plan.request import ChangeRequest, HoldRequest
 from tests.core.overrides.builders import build_rule
 from tests.support.cloud import Cloud
 
@@ -16,6 +17,4 @@ def test_editor_of_a_dry_run_cannot_write(cloud: Cloud) -> None:
         assert editor.change(ChangeRequest("set", lambda _: [build_rule("workers", 9)])).value_changes
         assert not editor.read_rules().rules
         with pytest.raises(RuntimeError):
-            editor.render_nodes(editor.read_nodes(editor.inventory.nodes), editor.read_rules(), None)
-        with pytest.raises(RuntimeError):
-            editor.check_writable("astute")
+            editor.change_holds(HoldRequest(HoldEditor.update))

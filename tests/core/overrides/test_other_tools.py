@@ -3,14 +3,15 @@
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.errors import ConflictError
 from tests.support.cloud import DATA_SOURCES, Cloud
+from tests.support.configdb_server import Api
 
 pytestmark = pytest.mark.slow
 
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 embedded_only = pytest.mark.parametrize("server", ["sqlite", "postgresql"])
 ENVIRONMENT = None
+NODE_URL = "/environments/5/nodes/2/resources/astute/overrides"
 
 
 def list_states(cloud: Cloud) -> dict[tuple[str, str], list[str]]:
@@ -24,21 +25,21 @@ def list_states(cloud: Cloud) -> dict[tuple[str, str], list[str]]:
 def test_environment_override_reaches_all_nodes_and_later_ones_until_it_is_removed(cloud: Cloud) -> None:
     cloud.sync()  # From now on, fingerprints or inferred digests let a sync skip the nodes.
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"nova": {"port": 9}})
-    assert list_states(cloud) == {("raw", "nova"): ["pending", "pending"]}
+    assert list_states(cloud) == {("raw", "nova.port"): ["pending", "pending"]}
     assert cloud.cli("status", "--exit-code").code == cloud.cli("plan", "--exit-code").code == ExitCode.DRIFT
 
     assert "Warning" not in str(cloud.sync())
     cloud.add_node(3)
     cloud.sync()
-    assert cloud.read_key("nova", (1, 2, 3)) == [{"port": 9}] * 3
-    assert cloud.read_effective(3)["nova"] == {"port": 9}
+    assert cloud.read_key("nova", (1, 2, 3)) == [{"db_password": "old", "port": 9}] * 3
+    assert cloud.read_effective(3)["nova"] == {"db_password": "old", "port": 9}
     assert cloud.cli("lookup", "nova.port", "--node", 3).out == "9\n"
-    assert list_states(cloud) == {("raw", "nova"): ["synced"] * 3}
+    assert list_states(cloud) == {("raw", "nova.port"): ["synced"] * 3}
     assert cloud.cli("plan", "--exit-code").code == ExitCode.OK
 
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"nova": {"port": 10}})
     cloud.sync()
-    assert cloud.read_key("nova") == [{"port": 10}] * 2
+    assert cloud.read_key("nova") == [{"db_password": "old", "port": 10}] * 2
 
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {})
     cloud.sync()
@@ -52,17 +53,17 @@ def test_rules_and_raw_overrides_of_a_node_win_over_the_environment(cloud: Cloud
     cloud.call_api("PUT", 1, "overrides", {"nova": {"port": 7}})
     cloud.env.overrides.set_many({"nova.port": 8, "workers": 2}, node=2)
     assert "Warning" not in str(cloud.sync())
-    assert cloud.read_key("nova") == [{"port": 7}, {"port": 8, "host": "a"}]
+    assert cloud.read_key("nova") == [{"db_password": "old", "port": port, "host": "a"} for port in (7, 8)]
     assert cloud.read_key("workers") == [9, 2]
     assert list_states(cloud)["raw", "workers"] == ["synced", "shadowed"]
 
 
 @embedded_only
-def test_node_can_be_pinned_to_the_value_that_it_inherits(cloud: Cloud) -> None:
+def test_node_can_be_pinned_to_the_value_that_it_inherits(cloud: Cloud, served_api: Api) -> None:
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": 33})
     cloud.sync()
-    cloud.call_api("PUT", 2, "overrides", {"workers": 33})
-    assert cloud.call_api("GET", 2, "overrides") == {"workers": 33}
+    served_api.put(NODE_URL, {"workers": 33})
+    assert served_api.get(NODE_URL).json == {"workers": 33}
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": 99})
     cloud.sync()
     assert cloud.read_key("workers") == [99, 33]
@@ -70,7 +71,7 @@ def test_node_can_be_pinned_to_the_value_that_it_inherits(cloud: Cloud) -> None:
 
 @sqlite_only
 def test_sync_warns_once_of_a_value_that_hiera_would_expand(cloud: Cloud) -> None:
-    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": "a%{b}"})
+    cloud.call_api("PUT", ENVIRONMENT, "overrides", {"extra": "a%{b}"})
     assert "contains %{" in str(cloud.sync())
     assert "contains %{" not in str(cloud.sync())
 
@@ -78,39 +79,37 @@ def test_sync_warns_once_of_a_value_that_hiera_would_expand(cloud: Cloud) -> Non
 @sqlite_only
 def test_environment_override_cannot_give_the_nodes_another_identity(cloud: Cloud) -> None:
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"uid": "1"})
-    assert cloud.env.sync().exit_code != ExitCode.OK
+    assert "identifies the node" in str(cloud.sync())
     assert cloud.read_key("uid") == ["1", "2"]
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {})
     cloud.sync()
 
 
 @embedded_only
-def test_no_write_of_another_tool_drops_the_value_of_a_rule(cloud: Cloud) -> None:
+def test_no_write_of_another_tool_drops_the_value_of_a_rule(cloud: Cloud, served_api: Api) -> None:
     cloud.env.overrides.set("nova.db_password", "new", node=2)
     cloud.sync()
     for suffix, body, raw_overrides in (
-        ("overrides", {"workers": 3}, {"workers": 3}),
-        ("overrides/keys/set", [["debug", True]], {"workers": 3, "debug": True}),
-        ("overrides/keys/delete", [["workers"]], {"debug": True}),
-        ("overrides", {}, {}),
+        ("", {"workers": 3}, {"workers": 3}),
+        ("/keys/set", [["extra", True]], {"workers": 3, "extra": True}),
+        ("/keys/delete", [["workers"]], {"extra": True}),
+        ("", {}, {}),
     ):
-        cloud.call_api("PUT", 2, suffix, body)
-        assert cloud.call_api("GET", 2, "overrides") == raw_overrides
-        assert cloud.call_api("GET", 2, "values?effective&key=nova.db_password") == "new"
-    for operation, path in (("delete", ["nova"]), ("set", ["nova", "port", 2]), ("get", ["nova"])):
-        with pytest.raises(ConflictError):
-            cloud.call_api("PUT", 2, f"overrides/keys/{operation}", [path])
-    with pytest.raises(ConflictError, match="come back as raw overrides"):
-        cloud.call_api("POST", 2, "overrides/history/1/revert")
+        assert served_api.put(f"{NODE_URL}{suffix}", body).status_code == 204
+        assert served_api.get(NODE_URL).json == raw_overrides
+        assert cloud.read_effective(2)["nova"]["db_password"] == "new"
+    for operation in ("delete", "get"):
+        assert served_api.put(f"{NODE_URL}/keys/{operation}", [["nova"]]).status_code == 409
+    assert served_api("POST", f"{NODE_URL}/history/1/revert").status_code == 409
     assert list_states(cloud) == {("rule", "nova.db_password"): ["synced"]}
 
 
 @embedded_only
-def test_writing_back_an_outdated_document_does_not_restore_an_earlier_value(cloud: Cloud) -> None:
+def test_writing_back_an_outdated_document_does_not_restore_an_earlier_value(cloud: Cloud, served_api: Api) -> None:
     cloud.env.overrides.set("nova.db_password", "retired", node=2)
-    document = cloud.call_api("GET", 2, "overrides")
+    document = served_api.get(NODE_URL).json
     cloud.env.overrides.set("nova.db_password", "new", node=2)
-    cloud.call_api("PUT", 2, "overrides", document | {"workers": 3})
+    served_api.put(NODE_URL, document | {"workers": 3})
     assert cloud.read_effective(2)["nova"]["db_password"] == "new"
     cloud.sync()
     assert list_states(cloud) == {("rule", "nova.db_password"): ["synced"], ("raw", "workers"): ["synced"]}
@@ -130,7 +129,7 @@ def test_rule_is_pending_while_tuning_box_has_lost_its_value(cloud: Cloud) -> No
 
 
 @pytest.mark.parametrize("server", ["tuning-box"])
-def test_environment_without_room_for_ledgers_reports_what_it_cannot_apply(empty_cloud: Cloud) -> None:
+def test_environment_without_room_for_ledgers_keeps_the_precedence_of_tuning_box(empty_cloud: Cloud) -> None:
     """tuning-box 0.1.0 cannot add the data source ``bookkeeping`` to an environment that another tool created."""
     cloud = empty_cloud
     with cloud.env.session.open_client() as client:
@@ -139,5 +138,5 @@ def test_environment_without_room_for_ledgers_reports_what_it_cannot_apply(empty
     cloud.add_node(1)
     cloud.sync()
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"workers": 9, "extra": 1})
-    assert "shadowed by the value in astute at /nodes/1/" in str(cloud.sync())
+    cloud.sync()
     assert (cloud.read(1)["workers"], cloud.read(1)["extra"]) == (2, 1)

@@ -195,10 +195,10 @@ def change_rules_before_every_write(cloud: Cloud, patch: pytest.MonkeyPatch) -> 
     """Act as another master that always stores its revision first."""
     write_rules = OverrideStorage.write_rules
 
-    def write_second(*arguments: Any) -> bool:
+    def write_second(*arguments: Any, **options: Any) -> bool:
         document = cloud.read_overrides(None, "bookkeeping")
         cloud.put_overrides(None, "bookkeeping", document | {"revision": document["revision"] + 1})
-        return write_rules(*arguments)
+        return write_rules(*arguments, **options)
 
     patch.setattr(OverrideStorage, "write_rules", write_second)
 

@@ -50,7 +50,7 @@ def replace_overrides(body: Any, expected: str, prepare: Callable[[Cloud], objec
 
 
 CASES = {
-    "shadowed": replace_overrides({"workers": 3}, "has no effect on any node", add_globals),
+    "shadowed": replace_overrides({"workers": 3}, "is shadowed by globals", add_globals),
     "globals": replace_overrides({"debug": True}, "globals task must run", add_globals),
     "interpolation": replace_overrides({"extra": "%{a}"}, "Hiera replaces"),
     "environment-shadowed": Case(

@@ -85,8 +85,8 @@ def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release:
     original_files, original_results = snapshot_contents(cloud.root), look_up_all_keys_with_hiera(nodes, tmp_path)
     cloud.sync()
 
-    cloud.env.overrides.set_many(AUTOMATIC_PLACEMENT, all_nodes=True, new_key=True, change_type=True)
-    cloud.env.overrides.set_many(IN_OVERRIDE_NODE, all_nodes=True, data_source="override/node")
+    cloud.env.overrides.set_many(AUTOMATIC_PLACEMENT, all_nodes=True, new_key=True, change_type=True, replace=True)
+    cloud.env.overrides.set_many(IN_OVERRIDE_NODE, all_nodes=True, data_source="override/node", replace=True)
     cloud.sync()
     for before, after in zip(original_results, look_up_all_keys_with_hiera(nodes, tmp_path), strict=True):
         for kind, expected in predict_lookup_results(before, rules).items():

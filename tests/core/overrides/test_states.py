@@ -94,7 +94,7 @@ def test_removal_that_could_not_be_written_stays_pending(cloud: Cloud, monkeypat
     def fail(*_: Any) -> None:
         raise NodeFileError("the disk is full")
 
-    cloud.env.overrides.set("nova", {"port": 7, "db_password": "new"}, node=2)
+    cloud.env.overrides.set("nova", {"port": 7, "db_password": "new"}, node=2, replace=True)
     cloud.sync()
     cloud.env.overrides.unset("nova", node=2)
     monkeypatch.setattr(DirectoryNodes, "write", fail)

@@ -42,11 +42,13 @@ def test_damaged_rules_document_raises_an_error_and_leaves_overrides_in_place(cl
 
 
 @sqlite_only
-def test_damaged_ledger_keeps_rendered_blocks_and_blocks_their_rules(cloud: Cloud) -> None:
+def test_damaged_ledger_keeps_rendered_blocks_and_their_rules_in_effect(cloud: Cloud) -> None:
     cloud.env.overrides.set("workers", 4, node=1)
     cloud.put_overrides(1, "bookkeeping", {"version": 1, "rendered": "damaged"})
-    assert [warning.kind.value for warning in cloud.sync().nodes[0].plan.warnings] == ["blocked"]
+    assert [warning.kind.value for warning in cloud.sync().nodes[0].plan.warnings] == []
     assert cloud.read(1)["workers"] == 4
+    cloud.env.overrides.set("workers", 5, node=1)
+    assert cloud.read_effective(1)["workers"] == 5
 
 
 @sqlite_only
@@ -123,7 +125,7 @@ def test_loading_an_older_dump_removes_the_rules_that_were_set_after_it(
     cloud.sync()
     assert cloud.cli("admin", "load", tmp_path / "dump", "--replace").code == 0
     assert cloud.cli("sync", "--accept-configdb").code == 0
-    assert [cloud.read(node_id, "override/node") for node_id in (1, 2, 3)] == [{"raw": 1}, {}, {}]
+    assert [cloud.read(node_id, "override/node") for node_id in (1, 2, 3)] == [{}, {}, {}]
     assert cloud.read_key("workers", (1, 2, 3)) == [4 if has_rules else 2] * 3
 
 

@@ -53,11 +53,11 @@ def list_newest_descriptions(cloud: Cloud) -> list[str]:
 
 
 @pytest.mark.slow
-def test_applying_an_export_reports_no_change(cloud: Cloud, exported: Path) -> None:
+def test_taking_over_an_export_reports_no_change(cloud: Cloud, exported: Path) -> None:
     page_before = list_node_changes(cloud)
-    preview = cloud.cli("override", "apply", exported, "--dry-run", "-f", "json").json
+    preview = cloud.cli("override", "apply", exported, "--force", "--dry-run", "-f", "json").json
     assert (preview["added"], preview["removed"], len(preview["taken_over"])) == ([], [], 2)
-    output = cloud.cli("override", "apply", exported).out
+    output = cloud.cli("override", "apply", exported, "--force").out
     assert output.endswith("Total: 0 rules added, 0 changed, 0 removed, 2 unchanged (2 taken over).\n")
     assert (output.count("Unchanged:"), output.count("taken over from the command line")) == (2, 2)
     assert "replaces" not in output
@@ -82,7 +82,7 @@ def test_only_the_changed_rule_of_a_file_is_listed(cloud: Cloud, exported: Path)
 @pytest.mark.slow
 def test_setting_the_value_of_a_file_only_takes_the_rule_back(cloud: Cloud, exported: Path) -> None:
     cloud.env.overrides.apply(exported, force=True)
-    output = cloud.cli("override", "set", "workers=7200", "--all", "--reason", "ticket").out
+    output = cloud.cli("override", "set", "workers=7200", "--all", "--reason", "ticket", "--force").out
     assert output.startswith("Unchanged: workers = 7200 for all nodes\n  taken over from the file or rule set cloud\n")
 
 

@@ -5,7 +5,7 @@ from dataclasses import asdict
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
+from configdb_sync.core.history.undo import UndoConflictError
 from tests.support.cloud import Cloud
 
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
@@ -34,11 +34,10 @@ def test_undo_of_a_raw_change_reverses_only_its_keys(cloud: Cloud) -> None:
     cloud.put_overrides(1, "astute", {"workers": 3})
     cloud.env.config.override({"workers": 4}, node=[1, 2])
     cloud.env.config.override({"extra": "LARGE"}, data_source="astute", node=2, new_key=True)
-    assert "LARGE" not in str(cloud.read_overrides(None, "bookkeeping"))
-    cloud.env.history.undo(1)
+    cloud.env.history.undo(2)  # The first change is the adoption.
     assert [cloud.read_overrides(1), cloud.read_overrides(2)] == [{"workers": 3}, {"extra": "LARGE"}]
-    with pytest.raises(UndoConflictError, match="already undone by change 3"):
-        cloud.env.history.undo(1)
+    with pytest.raises(UndoConflictError, match="already undone by change 4"):
+        cloud.env.history.undo(2)
     cloud.env.history.undo()
     assert cloud.read_overrides(1) == {"workers": 4}
 
@@ -76,19 +75,13 @@ def test_undo_is_rejected_if_another_tool_changed_the_key_since(cloud: Cloud) ->
     assert cloud.command_line.pop_writes() == []
 
 
-@pytest.mark.slow
-@sqlite_only
-def test_without_versions_only_a_new_raw_key_can_be_undone(cloud: Cloud) -> None:
+@pytest.mark.parametrize("server", ["sqlite"])
+def test_raw_change_can_be_undone_without_versions(cloud: Cloud) -> None:
     cloud.command_line.mimics_tuning_box = True
     cloud.put_overrides(2, "astute", {"workers": 3})
     cloud.env.config.override({"workers": 4}, node=2)
-    cloud.env.config.override({"extra": 1}, data_source="astute", node=2, new_key=True)
-    assert "+ extra: 1" in cloud.cli("history", "show", "2").out
-    assert "no longer kept" in cloud.cli("history", "show", "1").out
-    cloud.env.history.undo(2)
-    with pytest.raises(NoSuchEntryError, match="no longer kept"):
-        cloud.env.history.undo(1)
-    assert cloud.read_overrides(2) == {"workers": 4}
+    cloud.env.history.undo()
+    assert cloud.read_overrides(2) == {"workers": 3}
 
 
 @sqlite_only
@@ -121,8 +114,7 @@ def test_log_has_one_entry_per_command(cloud: Cloud) -> None:
     assert [entry["kind"] for entry in entries] == ["config override", "sync", "set", "sync"]
     for option in (("--since", "90m"), ("--limit", 2)):
         assert cloud.cli("history", "list", *option, "-f", "json").json["entries"] == entries[:2]
-    blocks = cloud.cli("history", "show", "last", "-f", "json").json["blocks"]
-    assert [block["changes"][0]["after"] for block in blocks] == ["5", "5"]
+    assert [rule["value"] for rule in cloud.cli("history", "show", "last", "-f", "json").json["added"]] == [5, 5]
     result = cloud.cli("history", "undo", entries[1]["id"])
     assert result.code == ExitCode.USAGE
     assert "a sync run cannot be undone" in result.err

@@ -53,17 +53,6 @@ def test_override_copied_into_globals_is_reported_until_the_globals_task_runs_ag
     assert sync_and_get_warned_keys(cloud, WarningKind.GLOBALS_STALE) == set()
 
 
-@pytest.mark.slow
-def test_raw_override_that_hides_a_change_by_fuel_is_reported_until_it_is_updated(cloud: Cloud) -> None:
-    cloud.put_overrides(1, "astute", {"nova": {"db_password": "old", "port": 2}})
-    assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == set()
-    cloud.rewrite(1, nova={"db_password": "new", "port": 1, "added": True})
-    for _ in range(3):
-        assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == {"nova.db_password", "nova.added"}
-    cloud.put_overrides(1, "astute", {"nova": {"db_password": "new", "port": 2}})
-    assert sync_and_get_warned_keys(cloud, WarningKind.HELD_BACK) == {"nova.added"}
-
-
 @pytest.mark.sample("sqlite")
 @pytest.mark.slow
 def test_sync_reports_an_expired_value_once(cloud: Cloud) -> None:

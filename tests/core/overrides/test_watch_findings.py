@@ -44,10 +44,13 @@ def test_expired_rule_is_reported_until_every_node_is_synced(cloud: Cloud) -> No
 @sqlite_only
 def test_blocked_rule_and_outdated_value_are_still_reported_after_a_sync_or_a_read_error(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.port", 2, all_nodes=True)
-    cloud.put_overrides(2, "astute", {"nova": {"db_password": "old", "port": 3}})
+    cloud.rewrite(2, nova="text", servers=["a"])
     cloud.sync()
-    cloud.rewrite(2, nova={"db_password": "new", "port": 1})
-    held_back_finding = ("value-held-back", "2", "nova.db_password")
+    cloud.put_overrides(2, "astute", {"servers": ["mine"]})
+    cloud.sync()
+    cloud.rewrite(2, nova="text", servers=["a", "b"])
+    cloud.sync()
+    held_back_finding = ("value-held-back", "2", "servers")
     expected = [(WITHOUT_EFFECT, "all nodes", "nova.port"), held_back_finding]
     assert list_findings(cloud) == expected
     cloud.sync()

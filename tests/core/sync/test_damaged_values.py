@@ -151,11 +151,12 @@ def test_doubt_outlasts_a_second_loss_of_the_records(node: Node) -> None:
 
 
 def test_lost_value_of_a_leaf_that_an_override_removed_is_reported(node: Node) -> None:
-    set_override(node.cli, "globals", "1", "glance", {"workers": 2})
+    scope = ("--env", 5, "--node", 1)
+    assert node.cli("override", "set", "glance={workers: 2}", "--replace", "-r", "globals", *scope).code == ExitCode.OK
     assert node.sync().code == ExitCode.OK
     node.damage_values("block")
     node.lose_records()
-    node.end_override("glance")
+    assert node.cli("override", "unset", "glance", *scope).code == ExitCode.OK
     result = node.sync()
     assert result.code == ExitCode.PARTIAL
     assert "the override of glance.rates, glance.store" in result.out

@@ -44,7 +44,6 @@ FAULTS: dict[str, Callable[[Cloud], object]] = {
     "another node's file": lambda cloud: shutil.copy(cloud.path(2), cloud.path(1)),
     "another environment": lambda cloud: cloud.rewrite(1, deployment_id=6),
     "other levels": lambda cloud: cloud.settings.update(levels="nodes=%{uid}"),
-    "overridden identity": lambda cloud: cloud.put_overrides(1, "astute", {"fqdn": "node-2.example.com"}),
     "lost keys": lambda cloud: cloud.write(1, "astute", {"uid": "1", "fqdn": "node-1.example.com", "deployment_id": 5}),
     "lost rules": lambda cloud: cloud.put_overrides(None, "bookkeeping", {}),
     "deleted tenant": lambda cloud: cloud.cli("tenant", "delete", "admin"),

@@ -90,13 +90,13 @@ def test_override_changes_only_its_key_and_is_reversible(environment_id: int, cl
         if path in tested_paths or key is None:
             continue
         tested_paths.add(path)
-        set_override(cli, data_sources[node, path], node, format_key([key]), {"over": [1, "x"]}, env=environment_id)
+        set_override(cli, data_sources[node, path], node, format_key([key]), [{"over": [1, "x"]}], env=environment_id)
         override_sync = cli("sync", "--env", environment_id, "--from", root, "--format", "json")
         assert override_sync.code == 0
         assert (override_sync.json["uploads"], override_sync.json["writes"]) == (0, 1)
         new_files = read_documents(root)
         assert {file for file in files if not is_json_equal(new_files[file], files[file])} == {(node, path)}
-        assert is_json_equal(new_files[node, path], {**values, key: {"over": [1, "x"]}})
+        assert is_json_equal(new_files[node, path], {**values, key: [{"over": [1, "x"]}]})
         assert list(new_files[node, path]) == list(values)
         assert snapshot_permissions(root) == permissions
         idle_report = cli("sync", "--env", environment_id, "--from", root, "--format", "json").json

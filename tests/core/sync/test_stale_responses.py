@@ -197,7 +197,7 @@ def test_emptied_configdb_removes_no_override_until_it_is_accepted(cloud: Cloud)
     cloud.sync()
     cloud.put_overrides(1, "astute", {"workers": 4})
     cloud.sync()
-    cloud.put_overrides(1, "astute", {})
+    cloud.env.config.remove_override("workers", node=1)
     for source in ("astute", "bookkeeping"):
         cloud.call_api("PUT", 1, "values", {}, source=source)
     cloud.call_api("PUT", 1, "overrides", {}, source="bookkeeping")

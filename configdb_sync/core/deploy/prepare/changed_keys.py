@@ -99,19 +99,22 @@ class ChangeFinder:
         """
         nodes = [node for node in view.inventory.nodes if node.id in conditions]
         rule_set = view.read_rules()
-        masker = view.load_masker(rule_set)
         tracked = self._fetch_tracked_keys()
 
         # The loop below skips nodes without values in ConfigDB, so they keep this default entry.
         changes = {node.id: NodeChanges(node, (), condition=conditions[node.id], is_pending=True) for node in nodes}
         secret_keys: set[KeyPath] = set()
-        value_finder = ValueFinder(view.open_deployed(rule_set), masker)
         representatives = {node.id: node for node in nodes}
         if use_representatives:
             representatives = view.choose_representatives(
                 nodes, rule_set, lambda node: (conditions[node.id], tracked.get(node.id))
             )
-        for present in _render(view, rule_set, [node for node in nodes if representatives[node.id] is node]):
+        examined_nodes = [node for node in nodes if representatives[node.id] is node]
+        # The rollout adopts what other tools have written, so its plan must include that.
+        rule_set = view.adopt(rule_set, [node.levels for node in examined_nodes]).rule_set
+        masker = view.load_masker(rule_set)
+        value_finder = ValueFinder(view.open_deployed(rule_set), masker)
+        for present in _render(view, rule_set, examined_nodes):
             node = present.data.node
             rendering = _admit(present, rule_set, options, view.now)
             pending_keys = list_pending_keys(rendering)

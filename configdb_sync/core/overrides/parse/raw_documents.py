@@ -136,6 +136,10 @@ class RawDocuments:
             return self._read_raw(address, self.rule_set).content
         return changes.read_document(self.view.storage.client, address, kind)
 
+    def read_base(self, address: DocumentAddress) -> dict[str, Json]:
+        """Return the effective data at an address without the overrides of its own level."""
+        return changes.read_without_overrides(self.view.storage.client, address)
+
     def list_rules(self, address: DocumentAddress) -> list[Rule]:
         """Return the rules of an overrides document, including those that have not been adopted yet."""
         rule_set = self.rule_set
@@ -158,7 +162,7 @@ class RawDocuments:
         if not key[1:] or has_key(document, key[:-1]):
             return dict(document)
         if not self.has_rules(address, kind):
-            base = changes.read_without_overrides(self.view.storage.client, address)
+            base = self.read_base(address)
             return replace_blocks(document, {key[0]: document.get(key[0], base.get(key[0], ABSENT))})
         parents = self._iter_parents(document, address, key)
         path, parent = next(parents, ((), None))

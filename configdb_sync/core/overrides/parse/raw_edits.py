@@ -9,13 +9,13 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import combinations
 
-from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Json, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import edits
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
-from configdb_sync.core.inventory.keys import is_overlapping, is_prefix, suggest_keys
+from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, replace_value, suggest_keys
 from configdb_sync.core.overrides.model.rules import iter_rule_leaves
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEdit, RawEditor, check_not_bookkeeping
 from configdb_sync.core.overrides.plan.request import ChangeRequest
@@ -185,7 +185,10 @@ def remove_overrides(
             others = [path for path in overridden[address] if path[0] == key[0] and path[1:]]
             # A block goes together with its last pinned key.
             removed = key if key[1:] and {*others} - {*keys_by_address[address]} else key[:1]
-            document = edits.remove_key(document, removed) if edits.has_key(document, removed) else document
+            if removed[1:] and not documents.has_rules(address, OVERRIDES):
+                document = replace_value(document, key, get_value(documents.read_base(address), key))
+            elif edits.has_key(document, removed):
+                document = edits.remove_key(document, removed)
         return document
 
     raw_edits = [
@@ -197,11 +200,14 @@ def remove_overrides(
 
 
 def _list_overridden_keys(documents: RawDocuments, address: DocumentAddress) -> list[KeyPath]:
-    """Return the top-level keys of an overrides document, followed by the keys that its rules set."""
-    leaves = iter_rule_leaves(documents.list_rules(address))
-    return list(
-        dict.fromkeys([*((key,) for key in documents.read(address, OVERRIDES)), *(leaf.key for leaf in leaves)])
-    )
+    """Return the top-level keys of an overrides document, followed by the keys in them that it sets."""
+    document = documents.read(address, OVERRIDES)
+    if documents.has_rules(address, OVERRIDES):
+        keys = [leaf.key for leaf in iter_rule_leaves(documents.list_rules(address))]
+    else:
+        base = documents.read_base(address)
+        keys = list(find_changed_paths({key: base[key] for key in document if key in base}, document))
+    return list(dict.fromkeys([*((key,) for key in document), *keys]))
 
 
 def _build_not_overridden_error(

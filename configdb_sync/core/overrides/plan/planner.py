@@ -106,7 +106,7 @@ class ChangePlanner(OverrideView):
             request, self.adopt_and_hold(stored, None) if is_complete else Adoption(stored), is_damaged=is_damaged
         )
         # A tool may have copied from the values that this change is about to replace.
-        paths = {levels for data in plan.node_data for levels, *_ in data.iter_outside_edits(plan.rule_set)}
+        paths = list_edited_levels(plan.node_data, stored)
         if paths and not is_complete:
             return self._plan(request, self.adopt_and_hold(stored, paths), is_damaged=False)
         return plan
@@ -334,6 +334,11 @@ def list_keys(targets: Iterable[Target]) -> set[str] | None:
     """Return the top-level keys of targets, or None for all keys."""
     keys = [target.key for target in targets]
     return None if None in keys else {key for key in keys if key is not None}
+
+
+def list_edited_levels(node_data: Iterable[NodeData], rule_set: RuleSet) -> set[LevelPath]:
+    """Return the levels at and above these nodes that have outside edits."""
+    return {levels for data in node_data for levels, *_ in data.iter_outside_edits(rule_set)}
 
 
 def _check_ids_are_unique(rules: Iterable[Rule]) -> None:

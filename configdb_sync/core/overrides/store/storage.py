@@ -533,9 +533,17 @@ class OverrideStorage:
         for source, document in stored.items():
             edits = find_outside_edits(rule_set, levels, source, document, ledger)
             if edits:
-                # The ETags may have been stale, or another master may have replaced a rendered block in the meantime.
-                again = self.client.get_overrides(self.environment_id, levels, self.definitions[source])
-                edits = {key: block for key, block in edits.items() if is_json_equal(block, again.get(key, ABSENT))}
+                # A response may have been stale, or another master may have replaced a rendered block in the meantime.
+                expected = {
+                    **changes.read_without_overrides(self.client, self._build_address(levels, source)),
+                    **document,
+                }
+                effective = self.client.get_effective(self.environment_id, levels, self.definitions[source])
+                edits = {
+                    key: edits[key]
+                    for key in edits
+                    if is_json_equal(expected.get(key, ABSENT), effective.get(key, ABSENT))
+                }
             yield RawDocument(scope, source, rule_set.get_sent_document(levels, source), edits)
 
     def read_old_raw_blocks(self, rule_set: RuleSet, keys: Collection[str]) -> OldRawBlocks:
