@@ -41,7 +41,7 @@ class TestRawOverrideOfANewKey:
 
     def test_is_held_like_a_rule(self, fuel: FuelCloud, output: str) -> None:
         fuel.cloud.cli("deploy", "--yes")
-        fuel.deploy()
+        fuel.engine.deploy_changes()
         assert ["new_key" in fuel.cloud.read(node_id, "globals") for node_id in (2, 3)] == [False, False]
         *reverts, deploy = re.findall("`configdb-sync ([^`]*)`", output.partition("Next: ")[2])
         for command in (*reverts, f"{deploy} --yes"):

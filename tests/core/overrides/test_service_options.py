@@ -188,7 +188,7 @@ def test_option_gets_the_text_that_was_typed(cloud: Cloud) -> None:
         assert "single quotes" in cloud.cli("override", "set", f"{OPTION}={text}", "--node", 2, "--new-key").err
     for text, advice in {"null": "ensure=absent", "[a, b]": "a,b", "[]": "a,b", "a\nb": "one line"}.items():
         assert advice in cloud.cli("override", "set", f"{OPTION}={text}", "--node", 2).err
-    assert "one line" in cloud.cli("override", "set", "configuration.nova_config.a/b={value: null}", "--all").err
+    assert "=absent" in cloud.cli("override", "set", "configuration.nova_config.a/b={value: null}", "--all").err
     assert cloud.cli("override", "set", f"{OPTION}=[a, b]", "--node", 1, "--change-type").code == 0
     for text, value in (("4.9", 4.9), ("4.10", "4.10"), ("""'{"a": 1}'""", '{"a": 1}')):
         assert cloud.cli("override", "set", f"{OPTION}={text}", "--node", 2).code == 0

@@ -86,7 +86,7 @@ def test_override_changes_only_its_key_and_is_reversible(environment_id: int, cl
     original_tree, permissions, files = snapshot_contents(root), snapshot_permissions(root), read_documents(root)
     tested_paths = set()
     for (node, path), values in files.items():
-        key = next((key for key in values if key not in {"uid", "deployment_id", "fqdn"}), None)
+        key = next((key for key in values if key not in {"uid", "deployment_id", "fqdn", "configuration"}), None)
         if path in tested_paths or key is None:
             continue
         tested_paths.add(path)

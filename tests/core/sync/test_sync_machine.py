@@ -30,7 +30,6 @@ from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraReader
-from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.core.inventory.keys import get_value, iter_leaves, parse_key
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from tests.core.sync.editing import (
@@ -295,6 +294,11 @@ class SyncMachine(RuleBasedStateMachine):
         documents = (get(node, name) for name in (source, "globals") for get in (self.get_overrides, self.get_values))
         return next((document["block"] for document in documents if "block" in document), None)
 
+    def read_borrowed_block(self, node: str, source: str) -> Any:
+        """Return the ``block`` of globals, into which a file without one merges its override."""
+        path = self.get_path(node, "globals")
+        return HieraReader().read(path.read_bytes()).values.get("block") if source != "globals" else None
+
     @precondition(lambda self: self.is_environment_synced)
     @rule(node=st.sampled_from(NODES), source=st.sampled_from(SOURCES))
     def remove_overrides(self, node: str, source: str) -> None:
@@ -405,8 +409,11 @@ class SyncMachine(RuleBasedStateMachine):
         for (node, source), node_text in self.node_texts.items():
             path = self.get_path(node, source)
             file = dict(HieraReader().read(path.read_bytes()).values) if path.exists() else {}
-            effective = merge_levels([(node_text.values, self.get_overrides(node, source))])
-            assert is_json_equal(file, effective), (node, source)
+            expected = dict(node_text.values)
+            for key, block in self.get_overrides(node, source).items():
+                base = expected.get(key, self.read_borrowed_block(node, source) if key == "block" else None)
+                expected[key] = base | block if isinstance(base, dict) and isinstance(block, dict) else block
+            assert is_json_equal(file, expected), (node, source)
             assert is_json_equal(self.get_values(node, source), node_text.values), (node, source)
         hidden_files = [path.name for path in self.nodes_dir.rglob("*") if path.name.startswith(".") and path.is_file()]
         assert [name for name in hidden_files if not name.endswith(".directory")] == []

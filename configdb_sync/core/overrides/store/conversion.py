@@ -133,6 +133,13 @@ def convert_rules(document: Document, storage: StoredOverrides, now: datetime) -
         rules=tuple(sorted([*rule_set.rules, *old.convert(rule_set.rules, now)], key=lambda rule: rule.precedence)),
         kept_mappings=tuple(rule.id for rule in mappings if any(_drops_keys(rule, data) for data in old.nodes)),
     )
+    # A rule that gave way to a raw block would no longer look removed, so its failure would count as corrected.
+    raw_keys = {leaf.key for leaf in rule_set.leaves if leaf.scope.is_level}
+    failures = (
+        change.select([value for value in change.values if not (value.removed_scope and value.key in raw_keys)])
+        for change in rule_set.failures
+    )
+    rule_set = replace(rule_set, failures=tuple(change for change in failures if change.values))
     return replace(rule_set, holds=tuple(_convert_hold(hold, rule_set, old, now) for hold in holds))
 
 

@@ -532,19 +532,23 @@ class OverrideStorage:
         ledger = self.read_ledger(levels) if needs_ledger else None
         for source, document in stored.items():
             edits = find_outside_edits(rule_set, levels, source, document, ledger)
-            if edits:
-                # A response may have been stale, or another master may have replaced a rendered block in the meantime.
-                expected = {
-                    **changes.read_without_overrides(self.client, self._build_address(levels, source)),
-                    **document,
-                }
-                effective = self.client.get_effective(self.environment_id, levels, self.definitions[source])
-                edits = {
-                    key: edits[key]
-                    for key in edits
-                    if is_json_equal(expected.get(key, ABSENT), effective.get(key, ABSENT))
-                }
+            edits = self._confirm_edits(levels, source, document, edits) if edits else edits
             yield RawDocument(scope, source, rule_set.get_sent_document(levels, source), edits)
+
+    def _confirm_edits(
+        self, levels: LevelPath, source: str, document: Document, edits: Mapping[str, JsonOrAbsent]
+    ) -> dict[str, JsonOrAbsent]:
+        """Omit the edits that other routes contradict, because of a stale response or another master's rendering."""
+        client, bookkeeping_id = self.client, self.definitions.get(BOOKKEEPING_DATA_SOURCE)
+        if levels and bookkeeping_id is not None and (etags := client.get_etags(self.environment_id, levels)):
+            ledger = client.get_overrides(self.environment_id, levels, bookkeeping_id)
+            if client.hash_document(ledger) != etags[bookkeeping_id].overrides:
+                return {}
+        expected = {**changes.read_without_overrides(client, self._build_address(levels, source)), **document}
+        effective = client.get_effective(self.environment_id, levels, self.definitions[source])
+        return {
+            key: edits[key] for key in edits if is_json_equal(expected.get(key, ABSENT), effective.get(key, ABSENT))
+        }
 
     def read_old_raw_blocks(self, rule_set: RuleSet, keys: Collection[str]) -> OldRawBlocks:
         """Return the raw overrides that an earlier release has left, with the nodes' data for them and for ``keys``."""
