@@ -37,6 +37,7 @@ from configdb_sync.core.deploy.verify.health import MAX_WAIT_SECONDS, HealthMoni
 from configdb_sync.core.deploy.verify.probe import CommandProbe
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.adoption import Adoption
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.ledger import Ledger
@@ -121,6 +122,9 @@ class MemoryView:
 
     def read_rules(self) -> RuleSet:
         return replace(self.stored, rules=tuple(self.rules.values()), history=tuple(self.history))
+
+    def adopt(self, rule_set: RuleSet, _paths: object) -> Adoption:
+        return Adoption(rule_set)
 
     def open_deployed(self, rule_set: RuleSet) -> DeployedOverrides:
         return DeployedOverrides(rule_set, self.now, self.load_tracked(), self.load_versions, self._read_files)

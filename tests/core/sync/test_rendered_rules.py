@@ -22,7 +22,7 @@ def test_invalid_block_keeps_the_earlier_one_until_the_tool_writes_again(master:
     master.sync_override("astute", {"debug": True})
     master.set_overrides("astute", {"debug": "maybe"})
     [warning] = master.sync().nodes[0].plan.warnings
-    assert ("config override --change-type" in warning.message, master.read("astute")["debug"]) == (True, True)
+    assert ("--change-type" in warning.message, master.read("astute")["debug"]) == (True, True)
     master.set_overrides("astute", last)
     master.sync()
     assert master.read("astute")["debug"] is last.get("debug", False)

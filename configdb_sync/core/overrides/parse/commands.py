@@ -135,7 +135,8 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
                 hint_prefix = "to remove all overrides, see `configdb-sync override clear --dry-run`; "
             raise NoSuchRuleError(
                 f"there is no rule on {format_key(key)} for {format_names(map(str, scopes))}",
-                hint=f"{hint_prefix}`configdb-sync override list` shows the rules; raw ones need `config rm-override`",
+                hint=f"{hint_prefix}`configdb-sync override list` shows the rules; to remove a raw override, run"
+                " `configdb-sync config rm-override --node NODE --key KEY`",
             )
     # Also remove the option's `secret` parameter. Otherwise the option would remain in Hiera, and its value would
     # remain in the service's configuration file.

@@ -87,7 +87,8 @@ def check_restored_rules(old_rules: Collection[Rule], rules: Sequence[Rule], now
         kept = [rule for rule in old_rules if (rule.id, rule.manager) in versions]
         resolve_ownership(kept, rules, restored, Ownership.REFUSE, now)
     except TakeoverError as error:
-        raise replace(error, hint="remove that rule first, or set your value with `override set --force`") from None
+        hint = "remove that rule first, or run `configdb-sync override set KEY=VALUE --node NODE --force`"
+        raise replace(error, hint=hint) from None
 
 
 def _find_overlaps(rule: Rule, other: Rule) -> set[Rule]:

@@ -106,7 +106,7 @@ def validate_raw_block(
 
 def describe_refusal(error: ConfigDBSyncError) -> str:
     """Return an error's text for a client of ConfigDB's API, which has no parameter that allows another type."""
-    return str(error).replace("`change_type`", "`configdb-sync config override --change-type`")
+    return str(error).replace("`change_type`", "`configdb-sync config override --set KEY=VALUE --change-type`")
 
 
 def _list_current_blocks(
