@@ -42,7 +42,7 @@ from configdb_sync.core.overrides.report.warnings import (
     find_other_name_warnings,
 )
 from configdb_sync.core.overrides.tracking.states import NodeState
-from configdb_sync.core.overrides.validate.ownership import check_restored_rules, resolve_ownership
+from configdb_sync.core.overrides.validate.ownership import check_restored_rules, is_in_the_way, resolve_ownership
 from configdb_sync.core.overrides.validate.raw_blocks import validate_raw_block
 from configdb_sync.core.overrides.validate.rules import (
     Proposal,
@@ -233,6 +233,8 @@ class ChangePlanner(OverrideView):
             elif rule in new_rules:
                 # One change may set both a mapping and a key in it.
                 known_rules = [*current.rules, *find_parent_rules(rule, new_rules)]
+                # Such a rule is either taken over, or the reason to refuse this one.
+                known_rules = [other for other in known_rules if not is_in_the_way(other, rule)]
                 rule = validate_and_convert_value(
                     proposal, nodes, known_rules, self.now, read_samples(), reader_map=self.reader_map
                 )

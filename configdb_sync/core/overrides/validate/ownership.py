@@ -91,6 +91,14 @@ def check_restored_rules(old_rules: Collection[Rule], rules: Sequence[Rule], now
         raise replace(error, hint=hint) from None
 
 
+def is_in_the_way(other: Rule, rule: Rule) -> bool:
+    """Return whether another owner's rule puts a scalar or a list where ``rule`` needs a mapping."""
+    if other.scope != rule.scope or other.manager == rule.manager:
+        return False
+    parents = (leaf for leaf in other.leaves if is_prefix(leaf.key, rule.key[:-1]))
+    return any(not isinstance(leaf.value, dict | None) for leaf in parents)
+
+
 def _find_overlaps(rule: Rule, other: Rule) -> set[Rule]:
     """Return the leaves of ``rule`` that cover a part of the other rule, or are covered by it."""
     pairs = product(rule.leaves, other.leaves)
@@ -103,9 +111,8 @@ def _give_way(rule: Rule, winner: Rule) -> list[Rule]:
     A rule that loses anyway stays if the winner is temporary, or sets only a part of its value.
     """
     losing = _find_overlaps(rule, winner)
-    if rule.precedence < winner.precedence and (
-        winner.expires_at or all(len(leaf.key) < len(winner.key) for leaf in losing)
-    ):
+    is_partial = winner.expires_at or all(len(leaf.key) < len(winner.key) for leaf in losing)
+    if rule.precedence < winner.precedence and is_partial and not is_in_the_way(rule, winner):
         return [rule]
     rest = {leaf.key: leaf.value for leaf in rule.leaves if leaf not in losing}
     return [replace(rule, value=get_value(build_mapping(rest), rule.key))] if rest else []
