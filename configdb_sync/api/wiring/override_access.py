@@ -88,7 +88,7 @@ def start_finishing_changes(
     """Render what interrupted changes have left, in the background. A failure is left to the next change or sync."""
 
     def finish() -> None:
-        with OptionalSteps().attempt(Step.STATUS), open_client() as client:
+        with OptionalSteps().attempt(Step.UNFINISHED), open_client() as client:
             for environment_id in sorted(client.list_fuel_environment_ids()):
                 with suppress(ConfigDBSyncError):
                     if OverrideStorage.open(client, environment_id).read_rules_document()[0].get("unfinished"):

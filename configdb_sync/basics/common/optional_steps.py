@@ -26,6 +26,7 @@ class Step(StrEnum):
 
     TRACKING = "track which keys are deployed"
     ROLLOUTS = "update the rollout history"
+    UNFINISHED = "finish an interrupted change"
     COUNTS = "count the overridden keys"
     FINGERPRINTS = "record which nodes are in sync"
     GLOBALS = "find Fuel's values for the overrides that were copied to globals.yaml"

@@ -6,7 +6,7 @@ read sequentially and processed in parallel. Only a few nodes are in memory at a
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 
 from configdb_sync.basics.common import failpoints
@@ -228,9 +228,13 @@ class Run(RunInputs):
                 node_ids = self.journal.sort_by_last_sync(node_ids)
         context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes, is_plan=False)
         storage, rules = context.remote.overrides, context.rules
-        # Converted raw overrides must be stored before their blocks are replaced.
         if rules.rule_set.unfinished or rules.is_converted:
-            with self.open_editor(check_writable=context.remote.check_owner_active) as editor:
+            # Converted raw overrides must be stored before their blocks are replaced. An interrupted change can wait,
+            # because this sync renders its own nodes anyway.
+            with (
+                nullcontext() if rules.is_converted else self.optional_steps.attempt(Step.UNFINISHED),
+                self.open_editor(check_writable=context.remote.check_owner_active) as editor,
+            ):
                 editor.finish()
             rules.reload(storage)
         with self.optional_steps.attempt(Step.ROLLOUTS):

@@ -12,12 +12,14 @@ import pytest
 
 from configdb_sync.api.wiring.override_access import open_editor, open_view, start_finishing_changes
 from configdb_sync.basics.common import failpoints
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.history_entries import MAX_HISTORY
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.parse.file import parse_file
 from configdb_sync.core.overrides.validate.ownership import TakeoverError
 from configdb_sync.errors import UnavailableError
+from tests.core.overrides.interruptions import run_until_killed
 from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
 from tests.support.configdb_server import Api
@@ -228,8 +230,7 @@ def test_no_request_without_force_disables_a_rule_of_another_owner_in_its_scope(
         put(api)
         assert put(api, other_entry | common, url=other_url).status == 200
         reply = put(api, entry | common | expiry)
-        # A key below another owner's list or scalar does not exist, so it is a bad request.
-        assert reply.status in {200, 400, 409}
+        assert reply.status in {200, 409}
         assert api.get(other_url).json["state"] == "pending", (other_entry, entry, expiry)
 
 
@@ -241,6 +242,8 @@ def test_mapping_beside_another_owners_leaf_needs_no_force(cloud: Cloud, api: Ad
 OVERLAPS = {
     "leaf in a mapping": (PORT, PORT | {"key": "nova", "value": {"port": 9}}),
     "sibling of a replaced mapping": (PORT, PORT | {"key": "nova", "value": {"db_password": "x"}, "replace": True}),
+    "key in a scalar": (PORT, PORT | {"key": "nova", "value": "text"}),
+    "key in a nested list": (PORT | {"key": "nova.tls.port"}, PORT | {"key": "nova", "value": {"tls": [1]}}),
     "temporary rule": (PORT, PORT | {"value": 9, "until": "2099-01-01"}),
     "deleted option": (PORT | {"key": DEBUG, "value": True}, PORT | {"key": f"{DEBUG}.ensure", "value": "absent"}),
 }
@@ -252,6 +255,7 @@ def test_overlap_needs_force_whoever_came_first(api: AdminEndpoint, name: str, s
     first, second = (entry | {"new_key": True, "change_type": True} for entry in OVERLAPS[name][::step])
     assert put(api, first).status == 200
     assert put(api, second, url="/environments/5/rules/other").status == 409
+    assert put(api, second, url="/environments/5/rules/other?force=true").json["state"] == "pending"
 
 
 def test_undo_and_node_replacement_do_not_cover_another_owners_key(cloud: Cloud, api: AdminEndpoint) -> None:
@@ -526,6 +530,22 @@ def test_killed_deletion_is_finished_by_whatever_comes_next(
             cloud.sync()
     assert [cloud.read_effective(node_id)["workers"] for node_id in (1, 2)] == original
     assert (read_rules(cloud).unfinished, api("DELETE", URL).status) == ((), 404)
+
+
+def test_stage_succeeds_if_an_interrupted_change_cannot_be_finished(
+    cloud: Cloud, api: AdminEndpoint, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: object) -> None:
+        raise UnavailableError("down")
+
+    run_until_killed(lambda: put(api, WORKERS), 1)
+    assert read_rules(cloud).unfinished
+    with monkeypatch.context() as patch:
+        patch.setattr(OverrideEditor, "finish", fail)
+        assert cloud.cli("sync", "--stage", "post").code == ExitCode.OK
+    assert cloud.read_key("workers") == [4, 4]
+    cloud.sync()
+    assert not read_rules(cloud).unfinished
 
 
 def test_large_set_does_not_fill_its_own_history(
