@@ -211,7 +211,7 @@ def test_sync_removes_obsolete_overrides_from_a_forgotten_node_that_returns(
     if is_new_master:
         cloud.add_master().sync(accept="configdb")
     else:
-        cloud.sync()
+        assert "someone else" not in cloud.cli("sync").out
     assert cloud.read(2) == cloud.read_effective(2) == original_values
     assert not cloud.path(2, "override/node").exists()
 
