@@ -621,13 +621,11 @@ class OverridesMachine(RuleBasedStateMachine):
 
 
 @pytest.mark.parametrize(
-    ("examples", "steps", "derandomize"),
-    [pytest.param(3, 7, True, id="short"), pytest.param(100, 20, False, id="long", marks=pytest.mark.long)],
+    ("examples", "derandomize"),
+    [pytest.param(4, True, id="short"), pytest.param(100, False, id="long", marks=pytest.mark.long)],
 )
-def test_node_files_match_the_model_after_random_operations(
-    tmp_path: Path, examples: int, steps: int, derandomize: bool
-) -> None:
-    run_slow_machine(lambda: OverridesMachine(tmp_path), examples=examples, steps=steps, derandomize=derandomize)
+def test_node_files_match_the_model_after_random_operations(tmp_path: Path, examples: int, derandomize: bool) -> None:
+    run_slow_machine(lambda: OverridesMachine(tmp_path), examples=examples, steps=20, derandomize=derandomize)
 
 
 @pytest.mark.parametrize("step", [1, -1])

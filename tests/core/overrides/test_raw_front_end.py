@@ -237,6 +237,16 @@ def test_stale_document_does_not_bring_an_old_password_back(tool: Tool, node_id:
 
 
 @both_servers
+@both_levels
+def test_copy_that_is_sent_again_stays_a_copy(tool: Tool, node_id: int | None) -> None:
+    tool.put(node_id, {"rabbit": OPS})
+    change_rabbit_in_fuel(tool.cloud, {"hosts": ["c"]})
+    tool.sync_and_read()
+    tool.put(node_id, {"rabbit": RABBIT | {"user": "edited"}})
+    assert tool.sync_and_read() == predict_rabbit(node_id, {"user": "edited"}, {"hosts": ["c"]})
+
+
+@both_servers
 @pytest.mark.parametrize("suffix", ["overrides", "values?effective"])
 def test_block_that_was_read_before_a_rotation_does_not_bring_the_password_back(tool: Tool, suffix: str) -> None:
     tool.put(2, {"rabbit": {"user": "ops"}})

@@ -141,7 +141,7 @@ def test_override_is_written_and_removed_without_etags(cli: CommandLine, nodes_d
     assert sync(cli, nodes_dir).code == ExitCode.OK
     # Each node's records and ledger, and the overridden node's documents.
     counts = count_requests(cli)
-    assert max(counts["GET values"], counts["GET overrides"]) <= len(NODES) + 3
+    assert (counts["GET values"], counts["GET overrides"]) == (len(NODES) + 3, len(NODES) + 3)
     remove_override(cli, "astute", "3", "debug")
     assert sync(cli, nodes_dir).code == ExitCode.OK
     assert snapshot_contents(nodes_dir) == before

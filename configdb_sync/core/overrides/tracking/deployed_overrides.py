@@ -171,10 +171,10 @@ class DeployedOverrides:
         if rendering.digests.get(key) != digest:
             self.missing[key].add(data.node.id)
         if not find_pending_sources(rendering, key):
-            # Earlier releases tracked a raw block under its top-level key.
-            yield from (
-                rule for rule in rendering.used_rules if key in {rule.key, rule.scope.is_level and rule.key[:1]}
-            )
+            # A raw block may be tracked as a whole, under its top-level key.
+            for rule in rendering.used_rules:
+                if rule.key == key or (rule.scope.is_level and rule.key[:1] == key):
+                    yield rule
             return
         written = self.load_written_values(data.node.id)
         for source in synced:
