@@ -2,14 +2,6 @@
 
 from typing import Any
 
-from configdb_sync.operations.status.parameters import (
-    DocumentQuery,
-    FindQuery,
-    LookupQuery,
-    MatrixQuery,
-    OverridesQuery,
-    SearchQuery,
-)
 from configdb_sync.operations.status.views.documents import HistoryView, LayersView
 from configdb_sync.operations.status.views.environments import EnvironmentPage
 from configdb_sync.operations.status.views.findings import FindingPage
@@ -21,15 +13,6 @@ from configdb_sync.operations.status.views.search import SearchView
 from configdb_sync.tenant_service import data_sources, handlers, move_xml, nodes, openapi, rule_sets, wadl
 from configdb_sync.tenant_service import representations as bodies
 from configdb_sync.tenant_service import rule_representations as rule_bodies
-from configdb_sync.tenant_service.parameters import (
-    DeleteRulesQuery,
-    LookupFormQuery,
-    MoveQuery,
-    PutRulesQuery,
-    ResourcePageQuery,
-    SignInQuery,
-    TenantListQuery,
-)
 from configdb_sync.tenant_service.routing import (
     OPENAPI_PATH,
     VERSION_PATH,
@@ -41,13 +24,13 @@ from configdb_sync.tenant_service.routing import (
 )
 from configdb_sync.tenant_service.status_page import handlers as status
 from configdb_sync.tenant_service.status_page import pages
-from configdb_sync.tenants.parameters import DataSourceQuery, NumberedPageQuery, PageQuery, Query, ShowQuery
 from configdb_sync.tenants.representations import DataSourceView
 
 _TENANT = VERSION_PATH + "/{tenantId}"
 _ENVIRONMENT = _TENANT + "/environments/{environment}"
 DATA_SOURCE_PATH = _ENVIRONMENT + "/resources/{dataSource}"
 _ANY_ENVIRONMENT = "/environments/{environment}"
+_ENVIRONMENT_PAGE = "/status" + _ANY_ENVIRONMENT
 _RULE_SET = _ANY_ENVIRONMENT + "/rules/{name}"
 
 _LIST_TENANTS = PolicyRules("admin:list_tenants")
@@ -71,7 +54,6 @@ def _build_move_routes(path: str, error_statuses: tuple[int, ...]) -> list[Route
             f"{path}/action/move",
             handlers.show_move_preview,
             PolicyRules("admin:get_move"),
-            MoveQuery,
             responses={200: bodies.MoveAction, 203: bodies.MoveAction},
             media_type=move_xml.MEDIA_TYPE,
             errors=error_statuses,
@@ -82,7 +64,6 @@ def _build_move_routes(path: str, error_statuses: tuple[int, ...]) -> list[Route
             f"{path}/action/move",
             handlers.move_resources,
             PolicyRules("admin:move"),
-            MoveQuery,
             responses={303: None},
             errors=(*error_statuses, 409, 501),
             is_conditional=True,
@@ -90,35 +71,31 @@ def _build_move_routes(path: str, error_statuses: tuple[int, ...]) -> list[Route
     ]
 
 
-def _build_status_route(
-    subpath: str,
-    handler: Handler,
-    query_type: type[Query],
-    responses: dict[int, Any],
-    rules: PolicyRules = _READ_STATUS,
+def _build_view_route(
+    subpath: str, handler: Handler, responses: dict[int, Any], rules: PolicyRules = _READ_STATUS
 ) -> Route:
-    """Return a route that serves status information about an environment as JSON."""
-    return Route(
-        "GET", _ANY_ENVIRONMENT + subpath, handler, rules, query_type, responses, errors=(404,), is_conditional=True
-    )
+    """Return a route that serves information about an environment as JSON."""
+    return Route("GET", _ANY_ENVIRONMENT + subpath, handler, rules, responses, errors=(404,), is_conditional=True)
 
 
-def _build_page_route(
-    subpath: str, handler: Handler, query_type: type[Query], rules: PolicyRules = _READ_STATUS
-) -> Route:
-    """Return the route of a page about an environment."""
-    return Route("GET", "/status" + _ANY_ENVIRONMENT + subpath, handler, rules, query_type, is_page=True)
+def _build_status_routes(
+    subpath: str, json_handler: Handler, page_handler: Handler, view: Any, rules: PolicyRules = _READ_STATUS
+) -> list[Route]:
+    """Return the routes that serve the same view of an environment as JSON and as a page."""
+    return [
+        _build_view_route(subpath, json_handler, {200: view}, rules),
+        Route("GET", _ENVIRONMENT_PAGE + subpath, page_handler, rules, is_page=True),
+    ]
 
 
 ROUTES = (
     # Tenants
-    Route("GET", VERSION_PATH, handlers.list_tenants, _LIST_TENANTS, TenantListQuery, {200: bodies.TenantPage}),
+    Route("GET", VERSION_PATH, handlers.list_tenants, _LIST_TENANTS, {200: bodies.TenantPage}),
     Route(
         "GET",
         _TENANT,
         handlers.show_tenant,
         _READ,
-        ShowQuery,
         responses={200: bodies.TenantView, 203: bodies.TenantView},
         errors=_TENANT_ERRORS,
         is_conditional=True,
@@ -156,7 +133,6 @@ ROUTES = (
         _TENANT + "/environments",
         handlers.list_environments,
         _READ,
-        NumberedPageQuery,
         responses={200: bodies.TenantEnvironmentList},
         errors=_TENANT_ERRORS,
     ),
@@ -165,7 +141,6 @@ ROUTES = (
         _TENANT + "/resources",
         handlers.list_tenant_data_sources,
         _READ,
-        ResourcePageQuery,
         responses={200: bodies.DataSourceList},
         errors=_TENANT_ERRORS,
     ),
@@ -174,7 +149,6 @@ ROUTES = (
         _ENVIRONMENT,
         handlers.show_environment,
         _READ,
-        ShowQuery,
         responses={200: bodies.EnvironmentView, 203: bodies.EnvironmentView},
         errors=_RESOURCE_ERRORS,
         is_conditional=True,
@@ -184,7 +158,6 @@ ROUTES = (
         _ENVIRONMENT + "/resources",
         handlers.list_data_sources,
         _READ,
-        PageQuery,
         responses={200: bodies.DataSourceList},
         errors=_RESOURCE_ERRORS,
     ),
@@ -201,7 +174,6 @@ ROUTES = (
         DATA_SOURCE_PATH,
         data_sources.show_data_source,
         _READ,
-        DataSourceQuery,
         value_rules=_READ_VALUES,
         responses={
             200: DataSourceView | bodies.EffectiveView,
@@ -215,7 +187,7 @@ ROUTES = (
     *_build_move_routes(DATA_SOURCE_PATH, _RESOURCE_ERRORS),
     # The audit trail
     *(
-        Route("GET", path, handlers.list_audit_entries, _READ_AUDIT, NumberedPageQuery, {200: bodies.AuditPage})
+        Route("GET", path, handlers.list_audit_entries, _READ_AUDIT, {200: bodies.AuditPage})
         for path in ("/audit", _TENANT + "/audit")
     ),
     # Routes for other tools
@@ -224,21 +196,19 @@ ROUTES = (
         _ANY_ENVIRONMENT + "/nodes",
         nodes.list_node_values,
         PolicyRules("admin:get_nodes"),
-        nodes.NodeValuesQuery,
         responses={200: nodes.NodeValuesView},
         errors=(404,),
         is_conditional=True,
         has_form_query=True,
         has_real_values=True,
     ),
-    _build_status_route("/rules", rule_sets.list_rule_sets, Query, {200: rule_bodies.RuleSetList}, _READ_RULES),
-    _build_status_route("/rules/{name}", rule_sets.show_rule_set, Query, {200: rule_bodies.RuleSetView}, _READ_RULES),
+    _build_view_route("/rules", rule_sets.list_rule_sets, {200: rule_bodies.RuleSetList}, _READ_RULES),
+    _build_view_route("/rules/{name}", rule_sets.show_rule_set, {200: rule_bodies.RuleSetView}, _READ_RULES),
     Route(
         "PUT",
         _RULE_SET,
         rule_sets.put_rule_set,
         _CHANGE_RULES,
-        PutRulesQuery,
         body=rule_bodies.RuleSetBody,
         requires_body=True,
         responses={200: rule_bodies.RuleSetChange},
@@ -250,7 +220,6 @@ ROUTES = (
         _RULE_SET,
         rule_sets.delete_rule_set,
         _CHANGE_RULES,
-        DeleteRulesQuery,
         responses={200: rule_bodies.RuleSetChange},
         errors=(404, 409),
         is_conditional=True,
@@ -262,44 +231,33 @@ ROUTES = (
         "/environments",
         status.list_environments,
         _READ_STATUS,
-        NumberedPageQuery,
         responses={200: EnvironmentPage},
         errors=(404,),
         is_conditional=True,
     ),
-    _build_status_route("/matrix", status.show_matrix, MatrixQuery, {200: MatrixView, 203: MatrixView}),
-    _build_status_route("/nodes/{node}", status.show_node, Query, {200: NodeView}, _READ_STATUS_VALUES),
-    _build_status_route("/search", status.search, FindQuery, {200: SearchView}, _READ_STATUS_VALUES),
-    _build_status_route("/runs", status.list_runs, NumberedPageQuery, {200: RunPage}),
-    _build_status_route("/runs/{run}", status.show_run, Query, {200: RunView}),
-    _build_status_route("/overrides", status.list_overrides, OverridesQuery, {200: OverridePage}),
-    _build_status_route("/findings", status.list_findings, SearchQuery, {200: FindingPage}),
-    _build_status_route("/lookup", status.look_up_key, LookupQuery, {200: LookupView}),
-    _build_status_route(
+    _build_view_route("/matrix", status.show_matrix, {200: MatrixView, 203: MatrixView}),
+    # Status as both JSON and HTML
+    *_build_status_routes("/nodes/{node}", status.show_node, pages.show_node, NodeView, _READ_STATUS_VALUES),
+    *_build_status_routes("/search", status.search, pages.search, SearchView, _READ_STATUS_VALUES),
+    *_build_status_routes("/runs", status.list_runs, pages.list_runs, RunPage),
+    *_build_status_routes("/runs/{run}", status.show_run, pages.show_run, RunView),
+    *_build_status_routes("/overrides", status.list_overrides, pages.list_overrides, OverridePage),
+    *_build_status_routes("/findings", status.list_findings, pages.list_findings, FindingPage),
+    *_build_status_routes("/lookup", status.look_up_key, pages.look_up_key, LookupView),
+    *_build_status_routes(
         "/resources/{dataSource}",
         status.show_document,
-        DocumentQuery,
-        {200: LayersView | HistoryView},
+        pages.show_document,
+        LayersView | HistoryView,
         _READ_STATUS_VALUES,
     ),
     # Status as HTML
-    *(
-        Route("GET", path, pages.list_environments, _READ_STATUS, NumberedPageQuery, is_page=True)
-        for path in ("/status", "/status/")
-    ),
-    Route("GET", "/status/tenants", pages.list_tenants, _LIST_TENANTS, TenantListQuery, is_page=True),
-    Route("GET", "/status/audit", pages.list_audit_entries, _READ_AUDIT, NumberedPageQuery, is_page=True),
-    _build_page_route("", pages.show_matrix, MatrixQuery),
-    _build_page_route("/nodes/{node}", pages.show_node, Query, _READ_STATUS_VALUES),
-    _build_page_route("/search", pages.search, FindQuery, _READ_STATUS_VALUES),
-    _build_page_route("/runs", pages.list_runs, NumberedPageQuery),
-    _build_page_route("/runs/{run}", pages.show_run, Query),
-    _build_page_route("/overrides", pages.list_overrides, OverridesQuery),
-    _build_page_route("/findings", pages.list_findings, SearchQuery),
-    _build_page_route("/lookup", pages.look_up_key, LookupFormQuery),
-    _build_page_route("/resources/{dataSource}", pages.show_document, DocumentQuery, _READ_STATUS_VALUES),
-    Route("GET", "/status/sign-in", pages.show_sign_in_form, None, SignInQuery, is_page=True),
-    Route("POST", "/status/sign-in", pages.sign_in, None, SignInQuery, is_page=True),
+    *(Route("GET", path, pages.list_environments, _READ_STATUS, is_page=True) for path in ("/status", "/status/")),
+    Route("GET", "/status/tenants", pages.list_tenants, _LIST_TENANTS, is_page=True),
+    Route("GET", "/status/audit", pages.list_audit_entries, _READ_AUDIT, is_page=True),
+    Route("GET", _ENVIRONMENT_PAGE, pages.show_matrix, _READ_STATUS, is_page=True),
+    Route("GET", "/status/sign-in", pages.show_sign_in_form, None, is_page=True),
+    Route("POST", "/status/sign-in", pages.sign_in, None, is_page=True),
     Route("POST", "/status/sign-out", pages.sign_out, None, is_page=True),
     # The service itself
     Route("GET", "/", handlers.show_root, None, responses={200: bodies.ApiRoot}, errors=(303,)),

@@ -2,7 +2,8 @@
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from functools import cached_property
+from typing import Any, get_args
 
 from werkzeug.exceptions import NotFound
 from werkzeug.routing import BaseConverter, Map, Rule, ValidationError
@@ -48,7 +49,6 @@ class Route:
     handler: Handler
     rules: PolicyRules | None
     """The policy rules that protect the route. If None, both endpoints serve it without authentication."""
-    query: type[Query] = Query
     responses: Mapping[int, Any] = field(default_factory=dict)
     """Maps each success status to the type of its JSON body, or to None if there is no JSON body."""
     errors: tuple[int, ...] = ()
@@ -68,6 +68,12 @@ class Route:
     """Whether a plus in the query is a space, as most clients encode it. Elsewhere, it may be part of a tenant ID."""
     has_real_values: bool = False
     """Whether the route never masks a value. A string that looks like a placeholder is then a real value."""
+
+    @cached_property
+    def query(self) -> type[Query]:
+        """The type of the query parameters, which the handler declares as ``request: Request[QueryType]``."""
+        query_type: type[Query] = get_args(self.handler.__annotations__["request"])[0]
+        return query_type
 
     @property
     def may_mask(self) -> bool:
