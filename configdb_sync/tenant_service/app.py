@@ -56,14 +56,11 @@ ANONYMOUS_ENTRIES_PER_MINUTE = 10
 ANONYMOUS_ENTRIES_BURST = 100
 
 
-def build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
-    """Return the JSON response for an error."""
+def _build_error_response(error: HTTPError, request_id: str) -> ApiResponse:
     details = ErrorDetails(
         code=error.status, title=HTTPStatus(error.status).phrase, message=error.message, request_id=request_id
     )
-    return _set_request_id_and_reason_phrase(
-        json_response(ErrorBody(error=details), error.status, error.headers), request_id
-    )
+    return json_response(ErrorBody(error=details), error.status, error.headers)
 
 
 def _log_and_convert_error(cause: Exception) -> HTTPError:
@@ -78,13 +75,6 @@ def _log_and_convert_error(cause: Exception) -> HTTPError:
     if error.status >= 500:
         log.warning("%s", describe_with_causes(error))
     return error
-
-
-def _set_request_id_and_reason_phrase(response: ApiResponse, request_id: str) -> ApiResponse:
-    response.headers["X-Openstack-Request-Id"] = request_id
-    # Werkzeug would write the reason phrase in capitals.
-    response.status = f"{response.status_code} {HTTPStatus(response.status_code).phrase}"
-    return response
 
 
 @dataclass(frozen=True)
@@ -111,7 +101,9 @@ class TenantsApplication:
             if self.behind_proxy:
                 environ["REMOTE_ADDR"] = get_client_address(environ, behind_proxy=True)
             response, match = self._respond_to_request(environ, logged_request)
-            _set_request_id_and_reason_phrase(response, logged_request.request_id)
+            response.headers["X-Openstack-Request-Id"] = logged_request.request_id
+            # Werkzeug would write the reason phrase in capitals.
+            response.status = f"{response.status_code} {HTTPStatus(response.status_code).phrase}"
             # Without this header, a cache may store a redirect, a 404 or a 410 response indefinitely.
             response.headers.setdefault("Cache-Control", "no-store")
             response.headers.add("Link", f'<{OPENAPI_PATH}>; rel="service-desc"')
@@ -146,7 +138,7 @@ class TenantsApplication:
             # New users often try this URL first. It requires authentication because it lists the tenants, so point them
             # to the API description.
             error = http_error(error.status, f"{error.message}; {OPENAPI_PATH} describes this API", *error.headers)
-        return build_error_response(error, logged_request.request_id), match
+        return _build_error_response(error, logged_request.request_id), match
 
     def _dispatch(self, environ: WSGIEnvironment, target: RequestTarget, match: Match, request_id: str) -> ApiResponse:
         """Authenticate, authorize and validate a request, then call its handler."""

@@ -1,16 +1,12 @@
 """The limits and dependencies that are shared by all requests to an endpoint."""
 
-from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Protocol
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import Clock, SystemClock
-from configdb_sync.infrastructure.web.access import Caller
-from configdb_sync.infrastructure.web.requests import Environ
-from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service.metrics import RequestMetrics
+from configdb_sync.tenant_service.status_page.sign_in import SignIn
 from configdb_sync.tenants.outbox_worker import OutboxWorker
 from configdb_sync.tenants.parameters import PageLimits
 from configdb_sync.tenants.paths import ResourcePath
@@ -28,22 +24,6 @@ class ApiLimits(PageLimits):
     retention: int = DEFAULT_RETENTION_DAYS * MICROSECONDS_PER_DAY
 
 
-class SignInFlow(Protocol):
-    """The interface for signing in to the status page, implemented by ``status_page.sign_in.SignIn``."""
-
-    def authenticate(self, environ: Environ) -> Caller:
-        """Return the caller that the session cookie identifies."""
-
-    def render_form(self, next_url: str | None) -> ApiResponse:
-        """Render the sign-in form."""
-
-    def sign_in(self, environ: Environ, normalize_url: Callable[[str], str | None]) -> ApiResponse:
-        """Handle the submitted form."""
-
-    def sign_out(self, environ: Environ) -> ApiResponse:
-        """End the session."""
-
-
 @dataclass(frozen=True)
 class ServiceContext:
     """The dependencies of the request handlers.
@@ -59,7 +39,7 @@ class ServiceContext:
     limits: ApiLimits = field(default_factory=ApiLimits)
     drivers: DriverChain | None = None
     history: StatusHistory | None = None
-    sign_in: SignInFlow | None = None
+    sign_in: SignIn | None = None
     clock: Clock = field(default_factory=SystemClock)
 
     def refresh_status(self, path: ResourcePath) -> bool:

@@ -1,12 +1,12 @@
 """Assemble the tenant service from a session and its options, check it, and run it."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from http.client import HTTPException
 from pathlib import Path
-from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
+from wsgiref.types import WSGIApplication
 
 from configdb_sync.api.admin.serve import ServiceOptions, read_public_credentials, read_token
 from configdb_sync.api.service import ServiceApi
@@ -193,7 +193,7 @@ def check_listeners(options: TenantServiceOptions) -> None:
     check_exposure(admin, options, unauthenticated=options.auth == "none")
     if public is not None:
         check_exposure(public, options, unauthenticated=False)
-        # PortDispatcher relies on different ports.
+        # Requests are dispatched to the endpoints by port.
         if public.port == admin.port != 0:
             raise SettingsError(
                 f"--admin and --public both use port {admin.port}", hint="use a different port for each endpoint"
@@ -285,28 +285,13 @@ def _open_application(
         buckets = create_rate_limiter(context.clock, options.rate if public else options.admin_rate)
         return TenantsApplication(endpoint_context, access, policy, public, buckets, options.behind_proxy)
 
-    admin = create_endpoint(service.create_admin_access(), public=False)
-    if options.public is None:
-        yield admin
-    else:
-        _, public_port = ports
-        public = create_endpoint(service.create_public_access(context.registry), public=True)
-        yield PortDispatcher(public_port, admin, public)
+    endpoints = [create_endpoint(service.create_admin_access(), public=False)]
+    if options.public is not None:
+        endpoints.append(create_endpoint(service.create_public_access(context.registry), public=True))
+    # A request's endpoint is selected by the listening port, which a client cannot forge.
+    endpoints_by_port = dict(zip(map(str, ports), endpoints, strict=True))
+    yield lambda environ, start_response: endpoints_by_port[environ["SERVER_PORT"]](environ, start_response)
     close_all_databases()
-
-
-@dataclass(frozen=True)
-class PortDispatcher:
-    """Dispatches requests to the admin or public endpoint by listening port, which a client cannot forge."""
-
-    public_port: int
-    admin: TenantsApplication
-    public: TenantsApplication
-
-    def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-        """Pass a request to its endpoint."""
-        application = self.public if environ["SERVER_PORT"] == str(self.public_port) else self.admin
-        return application(environ, start_response)
 
 
 def _check_raw_target(listener: ListenAddress, transport: TransportOptions) -> None:

@@ -26,12 +26,12 @@ from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import ROOT_URL, SIGN_IN_URL, Links, Navigation, build_navigation
 from configdb_sync.operations.status.views import documents, environments, findings, matrix, nodes, overrides, runs
 from configdb_sync.operations.status.views.search import search_environment
-from configdb_sync.tenant_service.context import ServiceContext, SignInFlow
+from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.handlers import read_audit_page, read_tenant_page
 from configdb_sync.tenant_service.parameters import LookupFormQuery, SignInQuery, TenantListQuery
 from configdb_sync.tenant_service.routing import Match, Request, Router
 from configdb_sync.tenant_service.status_page.handlers import open_status_reader
-from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, html_response
+from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, SignIn, html_response
 from configdb_sync.tenants.parameters import NumberedPageQuery, Query
 from configdb_sync.tenants.urls import add_query
 
@@ -262,7 +262,7 @@ def sign_out(request: Request[Query]) -> ApiResponse:
     return _require_sign_in_flow(request).sign_out(request.environ)
 
 
-def _require_sign_in_flow(request: Request[Any]) -> SignInFlow:
+def _require_sign_in_flow(request: Request[Any]) -> SignIn:
     if request.context.sign_in is None:
         raise http_error(404, "this service does not require signing in")
     return request.context.sign_in
