@@ -5,31 +5,39 @@ Each method imports its implementation lazily, so that a lookup, for example, do
 
 import threading
 from collections.abc import Callable, Collection
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 from typing import Literal
 
 from configdb_sync.api.arguments import DEFAULT_BATCH_SIZE, Key
-from configdb_sync.api.wiring.queries import look_up_key, open_stored_nodes
+from configdb_sync.api.wiring.queries import add_option_values, open_stored_nodes, read_directory
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tenant_setting import reject_other_tenant
 from configdb_sync.basics.common.clock import generate_run_id
-from configdb_sync.basics.hiera.layers import PuppetCaller
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.basics.hiera.keys import get_option_title
+from configdb_sync.basics.hiera.layers import LayerBuilder, PuppetCaller
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.selection import Names, list_names, parse_names, parse_selection
+from configdb_sync.core.queries.lookup import look_up, parse_merge_strategy, read_hierarchy
+from configdb_sync.core.queries.node_settings import build_settings_from_files
 from configdb_sync.core.queries.results import Comparison, LookupResult, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, parse_pattern
 from configdb_sync.core.queries.stored_keys import StoredKey
 from configdb_sync.core.queries.stored_nodes import StoredNodes
 from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.http.session import NO_RETRIES
 lazy from configdb_sync.api.config import Config
 lazy from configdb_sync.api.history import History
 lazy from configdb_sync.api.nodes import EnvironmentNodes
 lazy from configdb_sync.api.overrides import Overrides
 lazy from configdb_sync.api.wiring import rollout, runs
 lazy from configdb_sync.api.wiring.failed_starts import record_failed_start
+lazy from configdb_sync.api.wiring.option_inspection import OptionChecker
+lazy from configdb_sync.api.wiring.readers import load_reader_map
 lazy from configdb_sync.api.wiring.runs import SyncJob
 lazy from configdb_sync.api.wiring.sources import find_last_source
 lazy from configdb_sync.api.wiring.tracking import find_running_batch
@@ -375,19 +383,40 @@ class Environment:
             SettingsError: An argument is invalid, or the selected nodes have different values.
             ConfigDBError: A request to ConfigDB failed.
         """
-        return look_up_key(
-            replace(self.session, show_secrets=show_secrets),
-            self.id,
-            parse_selection(node, role),
-            parse_key(key),
-            merge=merge,
-            explain=explain,
-            files=None if files is None else Path(files),
-            hiera_yaml=None if hiera_yaml is None else Path(hiera_yaml),
-            caller=PuppetCaller(calling_class, calling_module),
-            ask_nodes=ask_nodes,
-            source=self.source,
-        )
+        session = replace(self.session, show_secrets=show_secrets)
+        selection, path = parse_selection(node, role), parse_key(key)
+        if selection.selects_all_nodes:
+            raise SettingsError("a lookup needs a node", hint="give `node` or `role`")
+        strategy = None if merge is None else parse_merge_strategy(merge)
+        hierarchy = None if hiera_yaml is None else read_hierarchy(Path(hiera_yaml))
+        caller = PuppetCaller(calling_class, calling_module)
+        with ExitStack() as stack:
+            if files is None:
+                stored = stack.enter_context(open_stored_nodes(session, self.id, selection))
+                stored.layer_builder = replace(stored.layer_builder, hierarchy=hierarchy, caller=caller)
+                nodes = stored.iter_settings()
+            else:
+                stored, reader = None, HieraReader()
+                layer_builder = LayerBuilder(session.settings.data_sources, caller=caller)
+                snapshots = read_directory(session, self.id, selection, Path(files))
+                nodes = (build_settings_from_files(item, layer_builder, reader, hierarchy) for item in snapshots)
+            lookup, masker = look_up(
+                nodes,
+                path,
+                strategy,
+                environment_id=self.id,
+                stored=stored,
+                base_masker=session.masker,
+                open_client=partial(session.open_client, policy=NO_RETRIES),
+                reader_map=load_reader_map(session, self.id) if explain else None,
+                explain=explain,
+            )
+        # With an explicit merge behavior, the caller wants Hiera's result, in which another file may hide an overridden
+        # option. Do not query the nodes in that case.
+        if ask_nodes and merge is None and get_option_title(path):
+            checker = OptionChecker(session, self.id, self.source if files is None else Path(files))
+            return add_option_values(checker, lookup, path, masker)
+        return lookup
 
     def find(
         self,

@@ -1,32 +1,26 @@
 """Load the node data for lookups, searches and comparisons, from ConfigDB or a directory."""
 
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.data_source_config import combine_entries
-from configdb_sync.basics.hiera.documents import HieraReader
-from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
-from configdb_sync.basics.hiera.layers import LayerBuilder, PuppetCaller
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.configdb.client import changes
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.core.inventory.selection import Selection
-from configdb_sync.core.queries.lookup import look_up, parse_merge_strategy, read_hierarchy
-from configdb_sync.core.queries.node_settings import build_settings_from_files
 from configdb_sync.core.queries.results import LookupResult
 from configdb_sync.core.queries.stored_nodes import StoredNodes
-from configdb_sync.errors import NodeError, SettingsError
+from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
-from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.operations.findings.model import describe_differing_files
 from configdb_sync.operations.findings.store import FindingStore
 lazy from configdb_sync.api.wiring.option_inspection import OptionChecker
-lazy from configdb_sync.api.wiring.readers import load_reader_map
 lazy from configdb_sync.api.wiring.sources import can_forget_nodes
 lazy from configdb_sync.core.inventory.discovery import select_in_source
 lazy from configdb_sync.core.overrides.validate.option_validation import list_option_queries
@@ -76,56 +70,7 @@ def _describe_missing_nodes(session: Session, environment_id: int, node_ids: Seq
     return f"{note} Check that those nodes are running. To drop the data of removed nodes, first configure Nailgun."
 
 
-def look_up_key(
-    session: Session,
-    environment_id: int,
-    selection: Selection,
-    key: KeyPath,
-    *,
-    merge: str | None,
-    explain: bool,
-    files: Path | None,
-    hiera_yaml: Path | None,
-    caller: PuppetCaller,
-    ask_nodes: bool,
-    source: str | Path | None,
-) -> LookupResult:
-    """Look up a key on the selected nodes, which must all have the same value. See ``Environment.lookup``."""
-    if selection.selects_all_nodes:
-        raise SettingsError("a lookup needs a node", hint="give `node` or `role`")
-    strategy = None if merge is None else parse_merge_strategy(merge)
-    custom_hierarchy = None if hiera_yaml is None else read_hierarchy(hiera_yaml)
-    with ExitStack() as stack:
-        if files is None:
-            stored = stack.enter_context(open_stored_nodes(session, environment_id, selection))
-            stored.layer_builder = replace(stored.layer_builder, hierarchy=custom_hierarchy, caller=caller)
-            nodes = stored.iter_settings()
-        else:
-            stored, reader = None, HieraReader()
-            layer_builder = LayerBuilder(session.settings.data_sources, caller=caller)
-            snapshots = _read_directory(session, environment_id, selection, files)
-            nodes = (build_settings_from_files(node, layer_builder, reader, custom_hierarchy) for node in snapshots)
-        lookup, masker = look_up(
-            nodes,
-            key,
-            strategy,
-            environment_id=environment_id,
-            stored=stored,
-            base_masker=session.masker,
-            open_client=partial(session.open_client, policy=NO_RETRIES),
-            reader_map=load_reader_map(session, environment_id) if explain else None,
-            explain=explain,
-        )
-    # With an explicit merge behavior, the caller wants Hiera's result, in which another file may hide an overridden
-    # option. Do not query the nodes in that case.
-    if ask_nodes and merge is None and get_option_title(key):
-        return _add_option_values_from_nodes(
-            session, environment_id, lookup, key, source=files or source, masker=masker
-        )
-    return lookup
-
-
-def _read_directory(
+def read_directory(
     session: Session, environment_id: int, selection: Selection, directory: Path
 ) -> Iterator[NodeSnapshot]:
     """Yield the files of each selected node in a directory of node trees."""
@@ -136,15 +81,7 @@ def _read_directory(
         yield snapshot
 
 
-def _add_option_values_from_nodes(
-    session: Session,
-    environment_id: int,
-    lookup: LookupResult,
-    key: KeyPath,
-    *,
-    source: str | Path | None,
-    masker: Masker,
-) -> LookupResult:
+def add_option_values(checker: OptionChecker, lookup: LookupResult, key: KeyPath, masker: Masker) -> LookupResult:
     """Query the nodes for a service option's current value, and add it to a lookup result.
 
     The result is returned unchanged if the option's configuration file is unknown.
@@ -152,7 +89,6 @@ def _add_option_values_from_nodes(
     queries = list_option_queries(key, None)
     if not queries:
         return lookup
-    checker = OptionChecker(session, environment_id, source)
     results = checker.inspect_options(dict.fromkeys(lookup.node_ids, queries))
     facts_by_node = {node_id: node_facts[queries[0]] for node_id, node_facts in results.items()}
     return add_option_facts(lookup, key, facts_by_node, masker)
