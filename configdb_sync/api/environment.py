@@ -35,7 +35,6 @@ lazy from configdb_sync.api.history import History
 lazy from configdb_sync.api.nodes import EnvironmentNodes
 lazy from configdb_sync.api.overrides import Overrides
 lazy from configdb_sync.api.wiring import rollout, runs
-lazy from configdb_sync.api.wiring.failed_starts import record_failed_start
 lazy from configdb_sync.api.wiring.option_inspection import OptionChecker
 lazy from configdb_sync.api.wiring.readers import load_reader_map
 lazy from configdb_sync.api.wiring.runs import SyncJob
@@ -192,7 +191,7 @@ class Environment:
         session = replace(self.session, settings=settings, run_id=run_id or generate_run_id())
         if stage is not None and session.nailgun_timeout is None:
             session = replace(session, nailgun_timeout=threading.Event())
-        with record_failed_start(session, self.id, stage):
+        with runs.record_failed_start(session, self.id, stage):
             options = runs.build_run_options(session.settings, self.id, accept=accept, node_changes=node_changes)
             selection, source = parse_selection(node, role), self._get_source_or_last_used()
         options = replace(
@@ -201,7 +200,7 @@ class Environment:
         if stage is None:  # A tenant mismatch must not fail a deployment, so a stage only logs a warning.
             self.check_tenant()
         job = runs.SyncJob(session, options)
-        with supervise(job), record_failed_start(session, self.id, stage):
+        with supervise(job), runs.record_failed_start(session, self.id, stage):
             if stage is not None and selection.selects_all_nodes:
                 selection = parse_selection(find_running_batch(session, self.id), None)
             with runs.open_run(session, source, options, listener, on_note, selection=selection) as run:

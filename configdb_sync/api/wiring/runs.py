@@ -17,9 +17,10 @@ from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import NodeSource, can_forget_nodes, get_provider, open_source
-from configdb_sync.api.wiring.status_updates import store_status
+from configdb_sync.api.wiring.status_updates import store_status, update_status
 from configdb_sync.api.wiring.tenant_setting import warn_about_other_tenant
 from configdb_sync.api.wiring.tracking import find_running_deployment, open_tracker, refresh_deployments
+from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.common.stages import Stage
@@ -34,13 +35,14 @@ from configdb_sync.core.sync.limits import Deadline, get_stage_limit
 from configdb_sync.core.sync.locked_run import RunSession
 from configdb_sync.core.sync.options import Accept, ChangeHandling, RunOptions
 from configdb_sync.core.sync.read.deployment_history import DeploymentHistory
+from configdb_sync.core.sync.report.formats import render_for_storage
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.progress import NullListener, ProgressListener, RunProgress
 from configdb_sync.core.sync.run import Run
 from configdb_sync.core.sync.stages import FailureKind
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.plugin.dashboard_link import get_page_url, update_link
-from configdb_sync.infrastructure.store.runs import RunInfo, RunStore
+from configdb_sync.infrastructure.store.runs import NO_SOURCE, RunInfo, RunJournal, RunStore
 from configdb_sync.operations.findings.lifecycle import record_internal_errors, record_sync
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.tenants.task import TaskOwners
@@ -341,3 +343,38 @@ class SyncJob:
         if (client := self._session.connect_nailgun(fail_fast=True)) is not None:
             with client:
                 update_link(client, self._options.environment, page_url)
+
+
+@contextmanager
+def record_failed_start(session: Session, environment_id: int, stage: Stage | None) -> Iterator[None]:
+    """Add a failed run to the history if the ``with`` block raises before the sync has recorded itself.
+
+    The exception is propagated. A manual sync (``stage`` is None) is not recorded, because its user sees the error.
+    """
+    try:
+        yield
+    except Exception as error:
+        if stage is not None:
+            _store_failure(session, environment_id, stage, error)
+        raise
+
+
+def _store_failure(session: Session, environment_id: int, stage: Stage, error: Exception) -> None:
+    progress = RunProgress(session.run_id, environment_id, session.clock, stage.value)
+    if isinstance(error, ConfigDBSyncError):
+        exit_code = get_exit_code(error)
+        progress.stop(error)
+    else:
+        exit_code = ExitCode.INTERNAL
+        # The message of an unexpected error may contain a secret.
+        progress.stop(ConfigDBSyncError(f"internal error: {type(error).__name__}", hint="see the Fuel task's log"))
+    run_info = RunInfo(
+        session.run_id, environment_id, NO_SOURCE, session.author, socket.gethostname(), os.getpid(), stage=stage.value
+    )
+    try:
+        with closing(session.open_database()) as database:
+            journal = RunJournal(database, run_info, session.clock)
+            journal.record_failed_start(exit_code, render_for_storage(progress.build_report()))
+        update_status(session, environment_id)
+    except ConfigDBSyncError as storage_error:
+        _LOG.info("the failure was not added to the history: %s", storage_error)

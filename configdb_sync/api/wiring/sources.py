@@ -11,7 +11,7 @@ import os
 import re
 import socket
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -124,7 +124,9 @@ class _BusProvider(Provider):
                 on_note(format_note_log_line(node_ids, f"skipped: not in environment {environment_id}"))
 
         with open_bus(settings) as bus:
-            connect_nodes = partial(_connect_bus_nodes, bus, settings, environment_id)
+            connect_nodes = partial(
+                MCollectiveNodes, bus, env=environment_id, writable=settings.writable, timeout=settings.mco_timeout
+            )
             if node_list is not None:
                 nodes = connect_nodes(expected_ids=_list_expected_ids(node_list, options.nodes))
                 yield NodeSource(SelectedNodes(nodes, node_list, node_list.by_id.keys(), options.nodes), node_list)
@@ -140,8 +142,10 @@ class _BusProvider(Provider):
         expected_ids = [] if node_ids else [node.id for node in list_nailgun_nodes(session, environment_id) or ()]
         with open_bus(settings) as bus:
             if not node_ids:
-                responding_ids = _connect_bus_nodes(bus, settings, environment_id, expected_ids=expected_ids).list_ids()
-                node_ids = sorted({*responding_ids, *expected_ids}, key=natural_sort_key)
+                nodes = MCollectiveNodes(
+                    bus, env=environment_id, timeout=settings.mco_timeout, expected_ids=expected_ids
+                )
+                node_ids = sorted({*nodes.list_ids(), *expected_ids}, key=natural_sort_key)
             yield from remove_over_bus(bus, program, node_ids, request, timeout=settings.mco_timeout)
 
     def get_services(self, session: Session) -> NodeServices:
@@ -309,25 +313,6 @@ def _fetch_node_list(nailgun: NailgunClient, environment_id: int) -> NailgunNode
     cluster, tags_by_role = nailgun.get_cluster(environment_id), nailgun.get_role_tags(environment_id)
     return NailgunNodeList(
         nailgun.url, environment_id, nodes, tags_by_role, sanitize_line(cluster.name), cluster.status
-    )
-
-
-def _connect_bus_nodes(
-    bus: BusRpc,
-    settings: Settings,
-    environment_id: int,
-    *,
-    expected_ids: Sequence[str],
-    awaited_ids: Collection[str] = (),
-) -> Nodes:
-    """Return the nodes on the bus. See ``MCollectiveNodes`` for ``expected_ids`` and ``awaited_ids``."""
-    return MCollectiveNodes(
-        bus,
-        env=environment_id,
-        writable=settings.writable,
-        timeout=settings.mco_timeout,
-        expected_ids=expected_ids,
-        awaited_ids=awaited_ids,
     )
 
 

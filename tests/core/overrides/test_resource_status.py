@@ -9,7 +9,7 @@ from unittest import mock
 import pytest
 
 from configdb_sync.api.status import decide_statuses
-from configdb_sync.api.wiring.failed_starts import record_failed_start
+from configdb_sync.api.wiring.runs import record_failed_start
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.errors import BusError, NodeError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
