@@ -264,11 +264,9 @@ def _fetch_node_statuses(session: Session, environment_id: int | None) -> dict[s
     if environment_id is None:
         return None
     # Errors are ignored here, because the checks of Nailgun and ConfigDB have already reported them.
-    with suppress(ConfigDBSyncError):
-        if nailgun := session.connect_nailgun():
-            with nailgun:
-                nodes = nailgun.list_nodes(environment_id)
-            return {node.uid: node.status for node in nodes if get_skip_reason(node) is None}
+    nodes = session.query_nailgun(lambda nailgun: nailgun.list_nodes(environment_id), "the nodes", fail_fast=False)
+    if nodes is not None:
+        return {node.uid: node.status for node in nodes if get_skip_reason(node) is None}
     with suppress(ConfigDBSyncError):
         if (member_ids := session.master.list_node_ids(environment_id)) is not None:
             return dict.fromkeys(member_ids)

@@ -4,7 +4,6 @@ Syncs do not use this module.
 """
 
 from collections.abc import Callable, Collection
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -15,7 +14,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.report.results import ChangeResult
 from configdb_sync.core.overrides.validate.validated_changes import check_and_change
-from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nodes.option_facts import (
     OptionInspection,
     OptionInspector,
@@ -86,20 +85,15 @@ class OptionChecker:
             return build_failed_inspection(queries, "the nodes are not read over MCollective")
         with self.session.open_client() as client:
             inventory = self.session.load_inventory(client, self.environment_id)
-        online_ids = self._list_online_ids()
-        if online_ids is None:
+        listed_nodes = self.session.query_nailgun(lambda nailgun: nailgun.list_nodes(self.environment_id), "the nodes")
+        if listed_nodes is None:
             online_ids = set(queries).difference(inventory.missing_ids)
+        else:
+            online_ids = {node.uid for node in listed_nodes if node.online}
         roles = {node.id: node.roles for node in inventory.nodes if node.id in online_ids}
         online_queries = {node_id: node_queries for node_id, node_queries in queries.items() if node_id in roles}
         results = self.inspector.inspect_options(online_queries, roles)
         return build_failed_inspection(queries, "the node is offline, or has left the environment") | results
-
-    def _list_online_ids(self) -> set[str] | None:
-        with suppress(ConfigDBSyncError):
-            if nailgun := self.session.connect_nailgun(fail_fast=True):
-                with nailgun:
-                    return {node.uid for node in nailgun.list_nodes(self.environment_id) if node.online}
-        return None
 
 
 def change_overrides[ResultT: ChangeResult](

@@ -10,7 +10,8 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.core.readers.loading import load_directory, load_release
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.core.readers.tasks import TaskList, build_task_list
-from configdb_sync.errors import ConfigDBSyncError, StateError
+from configdb_sync.errors import StateError
+lazy from configdb_sync.fuel.nailgun.client import NailgunClient
 
 _LOG = logging.getLogger(__name__)
 
@@ -32,7 +33,13 @@ def load_reader_map(session: Session, environment_id: int | None) -> ReaderMap |
         return load_directory(settings.manifests, settings.origins["manifests"], _find_cache_file(session, None))
     if environment_id is None or not session.master.list_release_modules():
         return None
-    release, tasks = _fetch_release_and_tasks(session, environment_id)
+
+    def fetch_release_and_tasks(nailgun: NailgunClient) -> tuple[str | None, TaskList | None]:
+        return nailgun.get_release_version(environment_id), build_task_list(
+            nailgun.get_deployment_tasks(environment_id)
+        )
+
+    release, tasks = session.query_nailgun(fetch_release_and_tasks, "the tasks") or (None, None)
     return load_release(session.master, environment_id, release, tasks, _find_cache_file(session, environment_id))
 
 
@@ -42,15 +49,3 @@ def _find_cache_file(session: Session, environment_id: int | None) -> Path | Non
     except StateError as error:
         _LOG.info("cannot cache the scan of the Puppet manifests: %s", error)
         return None
-
-
-def _fetch_release_and_tasks(session: Session, environment_id: int) -> tuple[str | None, TaskList | None]:
-    """Return the release's version and the tasks, or None for both if Nailgun is not configured or fails."""
-    try:
-        if client := session.connect_nailgun(fail_fast=True):
-            with client:
-                release = client.get_release_version(environment_id)
-                return release, build_task_list(client.get_deployment_tasks(environment_id))
-    except ConfigDBSyncError as error:
-        _LOG.info("cannot get the tasks from Nailgun: %s", error)
-    return None, None

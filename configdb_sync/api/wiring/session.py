@@ -242,6 +242,21 @@ class Session:
             has_timed_out=self.nailgun_timeout,
         )
 
+    def query_nailgun[T](
+        self, query: Callable[[NailgunClient], T], subject: str, *, fail_fast: bool = True
+    ) -> T | None:
+        """Return the result of an optional query, or None if Nailgun is not configured or the query fails.
+
+        ``subject`` names the requested information in the log.
+        """
+        try:
+            if nailgun := self.connect_nailgun(fail_fast=fail_fast):
+                with nailgun:
+                    return query(nailgun)
+        except ConfigDBSyncError as error:
+            _LOG.info("cannot read %s from Nailgun: %s", subject, error)
+        return None
+
     @contextmanager
     def open_client(self, *, comment: str | None = None, policy: RetryPolicy | None = None) -> Iterator[ConfigDBClient]:
         """Yield a client for the configured ConfigDB.
@@ -375,7 +390,9 @@ def _load_settings(
 
     def fetch_from_nailgun(layers: Sequence[SettingsLayer]) -> PluginSection | None:
         session = Session(read_with_layers(layers), nailgun_timeout=nailgun_timeout)
-        return _fetch_plugin_settings(session, environment_id)
+        fetch = functools.partial(_fetch_plugin_settings, environment_id=environment_id)
+        # If this query fails, the operations that need Nailgun fail later, with a better message.
+        return session.query_nailgun(fetch, "the plugin settings", fail_fast=False)
 
     layers = load_plugin_layers(
         MASTER,
@@ -387,17 +404,8 @@ def _load_settings(
     return read_with_layers(layers)
 
 
-def _fetch_plugin_settings(session: Session, environment_id: int) -> PluginSection | None:
-    """Return the plugin's settings from Nailgun, or None if Nailgun is unavailable or the plugin is disabled."""
-    try:
-        client = session.connect_nailgun()
-        if client is None:
-            return None
-        with client:
-            plugin = client.get_plugin_settings(environment_id, PLUGIN_NAME)
-            origin = f"Nailgun {client.url} ({PLUGIN_NAME})"
-    except ConfigDBSyncError as error:
-        # Operations that need Nailgun fail later, with a better message.
-        _LOG.info("cannot read the plugin settings from Nailgun: %s", error)
-        return None
+def _fetch_plugin_settings(nailgun: NailgunClient, environment_id: int) -> PluginSection | None:
+    """Return the plugin's settings from Nailgun, or None if the plugin is disabled."""
+    plugin = nailgun.get_plugin_settings(environment_id, PLUGIN_NAME)
+    origin = f"Nailgun {nailgun.url} ({PLUGIN_NAME})"
     return PluginSection(origin, plugin.values, plugin.metadata) if plugin is not None and plugin.enabled else None

@@ -59,13 +59,9 @@ def find_running_deployment(session: Session, environment_id: int) -> int | None
 
     Return 0 if no deployment is running, and None if Nailgun cannot be queried.
     """
-    try:
-        if nailgun := session.connect_nailgun(fail_fast=True):
-            with nailgun:
-                return find_running_id(nailgun.list_transactions(environment_id))
-    except ConfigDBSyncError as error:
-        _LOG.info("cannot tell which deployment this stage belongs to: %s", error)
-    return None
+    return session.query_nailgun(
+        lambda nailgun: find_running_id(nailgun.list_transactions(environment_id)), "the running deployment"
+    )
 
 
 @contextmanager
