@@ -224,7 +224,7 @@ def show_version_diff(diff: VersionDiff, output: TableOutput) -> None:
         heading = f"{address.data_source} at {address.level_text}, {diff.kind}: version {diff.old} to {diff.new}"
         show_lines(map(sanitize_line, [heading, *map(_format_indented_change, diff.changes)]))
         return
-    changes = _convert_leaf_changes(diff.changes)
+    changes = list(map(convert_leaf_change, diff.changes))
     replace(output, table=VERSION_DIFF_TABLE).show(
         VersionDiffOutput(address.env, address.level_text, address.data_source, diff.kind, diff.old, diff.new, changes)
     )
@@ -269,27 +269,8 @@ def _show_run(details: RunDetails, output: TableOutput) -> None:
 
 
 def _build_run_row(run: StoredRun) -> RunRow:
-    return RunRow(
-        id=run.id,
-        time=run.started,
-        environment=run.environment,
-        kind=run.kind,
-        author=run.author,
-        summary=_summarize_run(run),
-        stage=run.stage,
-        finished_at=run.finished,
-        outcome=run.outcome,
-        exit_code=run.exit,
-        nodes=run.nodes,
-        uploads=run.uploads,
-        writes=run.writes,
-        problems=run.problems,
-        bytes=run.bytes,
-        host=run.host,
-        pid=run.pid,
-        source=run.source,
-        digest=run.digest,
-    )
+    renamed_fields = {"time": run.started, "finished_at": run.finished, "exit_code": run.exit}
+    return msgspec.convert({**vars(run), **renamed_fields, "summary": _summarize_run(run)}, RunRow)
 
 
 def _build_change_row(entry: ChangeEntry) -> ChangeRow:
@@ -312,7 +293,7 @@ def _build_change_details(details: ChangeDetails) -> ChangeDetailsOutput:
             format_level_path(block.levels),
             block.kind,
             (block.key,),
-            None if leaf_changes is None else _convert_leaf_changes(leaf_changes),
+            None if leaf_changes is None else list(map(convert_leaf_change, leaf_changes)),
         )
         for block, leaf_changes in details.differences.items()
     ]
@@ -327,10 +308,6 @@ def _build_change_details(details: ChangeDetails) -> ChangeDetailsOutput:
         is_archived=isinstance(change, ArchivedChange),
         archived_rules=change.rules if isinstance(change, ArchivedChange) else (),
     )
-
-
-def _convert_leaf_changes(leaf_changes: Iterable[LeafChange]) -> list[LeafChangeOutput]:
-    return [convert_leaf_change(leaf_change) for leaf_change in leaf_changes]
 
 
 def _build_version_row(version: DocumentVersion) -> VersionRow:
