@@ -7,8 +7,8 @@ import re
 import shlex
 import textwrap
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeGuard
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, TypeGuard, cast
 
 import click
 from click.shell_completion import CompletionItem
@@ -61,17 +61,23 @@ def list_options(command: click.Command) -> list[click.Option]:
     return [option for option in command.params if isinstance(option, click.Option)]
 
 
+def walk_commands(command: click.Command, *path: str) -> Iterator[tuple[tuple[str, ...], click.Command]]:
+    """Import a command and all commands below it, and yield each with the names that invoke it."""
+    yield path, command
+    if isinstance(command, click.Group):
+        context = click.Context(command)
+        for name in command.list_commands(context):
+            if subcommand := command.get_command(context, name):
+                yield from walk_commands(subcommand, *path, name)
+
+
 def collect_shared_options(root: click.Group) -> dict[str, dict[str, click.Option]]:
     """Return the options that commands share, keyed by help heading and then by flag.
 
     Calling this function imports every command.
     """
     options: dict[str, dict[str, click.Option]] = {}
-    context, commands = click.Context(root), list[click.Command]([root])
-    while commands:
-        current = commands.pop(0)
-        if isinstance(current, click.Group):
-            commands += filter(None, (current.get_command(context, name) for name in current.list_commands(context)))
+    for _, current in walk_commands(root):
         for option in filter(is_shared_option, current.params):
             options.setdefault(option.heading, {}).setdefault(option.opts[0], option)
     return options
@@ -350,11 +356,11 @@ class LazyGroup(CommandGroup):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import and return a command, or return None if the name is unknown."""
-        return self._load_command(cmd_name) if cmd_name in self._commands_by_name else None
-
-    def load_commands(self) -> dict[str, click.Command]:
-        """Import all commands and return them by name."""
-        return {name: self._load_command(name) for name in self._commands_by_name}
+        if cmd_name not in self._commands_by_name:
+            return None
+        dotted_path, _short_help = self._commands_by_name[cmd_name]
+        module_name, _, attribute = dotted_path.rpartition(".")
+        return cast(click.Command, getattr(importlib.import_module(f"configdb_sync.cli.{module_name}"), attribute))
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the commands under their headings."""
@@ -371,12 +377,6 @@ class LazyGroup(CommandGroup):
             if name.startswith(incomplete)
         ]
         return commands + click.Command.shell_complete(self, ctx, incomplete)
-
-    def _load_command(self, name: str) -> click.Command:
-        dotted_path, _short_help = self._commands_by_name[name]
-        module_name, _, attribute = dotted_path.rpartition(".")
-        loaded_command: click.Command = getattr(importlib.import_module(f"configdb_sync.cli.{module_name}"), attribute)
-        return loaded_command
 
 
 def command(name: str, *, example: str, **attributes: Any) -> Callable[[Callable[..., Any]], DocumentedCommand]:

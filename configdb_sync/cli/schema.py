@@ -6,7 +6,6 @@
 import json
 import types
 import typing
-from collections.abc import Iterator
 from typing import Any
 
 import click
@@ -14,13 +13,18 @@ import msgspec
 
 from configdb_sync.basics.common.jsonvalues import OUTPUT_VERSION
 from configdb_sync.cli.formats import FormatOption
+from configdb_sync.cli.help import walk_commands
 from configdb_sync.cli.main import cli
 
 
 def build_schema() -> dict[str, Any]:
     """Return a schema whose ``$defs`` has an entry for each command, such as ``history list``, and for each type."""
     command_types = [
-        (name, member_type) for name, output_type in iter_output_types(cli) for member_type in _split_union(output_type)
+        (" ".join(path), member_type)
+        for path, command in walk_commands(cli)
+        for option in command.params
+        if isinstance(option, FormatOption)
+        for member_type in _split_union(option.output_type)
     ]
     references, components = msgspec.json.schema_components([member_type for _, member_type in command_types])
     for component in components.values():
@@ -41,22 +45,9 @@ def build_schema() -> dict[str, Any]:
     }
 
 
-def iter_output_types(command: click.Command, *path: str) -> Iterator[tuple[str, Any]]:
-    """Recursively yield ``(full command name, output type)`` for each command that declares an output type."""
-    for parameter in command.params:
-        if isinstance(parameter, FormatOption):
-            yield " ".join(path), parameter.output_type
-    if isinstance(command, click.Group):
-        context = click.Context(command)
-        for name in command.list_commands(context):
-            if subcommand := command.get_command(context, name):
-                yield from iter_output_types(subcommand, *path, name)
-
-
 def _split_union(output_type: Any) -> tuple[Any, ...]:
     # Handle each member separately, because msgspec only supports unions of tagged structs, and these are untagged.
-    is_union = typing.get_origin(output_type) in {typing.Union, types.UnionType}
-    return typing.get_args(output_type) if is_union else (output_type,)
+    return typing.get_args(output_type) if isinstance(output_type, types.UnionType) else (output_type,)
 
 
 def _add_version_property(schema: dict[str, Any]) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from configdb_sync.cli.help import (
     collect_shared_options,
     is_shared_option,
     list_options,
+    walk_commands,
 )
 from configdb_sync.cli.main import COMMANDS, cli
 from configdb_sync.cli.shell import COMPLETION_VARIABLE, PortableBashComplete
@@ -74,8 +75,9 @@ def _render_lines() -> Iterator[str]:
         ],
     )
     yield ".SH COMMANDS"
-    for name, command in cli.load_commands().items():
-        yield from _render_command((name,), command)
+    for path, command in walk_commands(cli):
+        if not isinstance(command, click.Group):
+            yield from _render_command(path, command)
     yield ".SH SETTINGS"
     yield escape_troff(
         "Each setting can also be set in the settings file or in an environment variable."
@@ -94,14 +96,8 @@ def _render_lines() -> Iterator[str]:
 
 
 def _render_command(path: tuple[str, ...], command: click.Command) -> Iterator[str]:
-    """Yield the troff lines for a command, or for all commands of a group. Shared options are omitted."""
+    """Yield the troff lines for a command. Shared options are omitted."""
     context = click.Context(command, info_name=" ".join((PROGRAM_NAME, *path)))
-    if isinstance(command, click.Group):
-        for name in command.list_commands(context):
-            subcommand = command.get_command(context, name)
-            assert subcommand is not None
-            yield from _render_command((*path, name), subcommand)
-        return
     yield f".SS {escape_troff(' '.join(path))}"
     yield from (
         f".B {escape_troff(' '.join((PROGRAM_NAME, *path)))}",

@@ -26,7 +26,8 @@ def test_command_tables_match_the_commands() -> None:
     for group in (cli, *ALL_COMMANDS.values()):
         if isinstance(group, LazyGroup):
             short_helps = {name: text for entries in group.table.values() for name, (_, text) in entries.items()}
-            assert short_helps == {command.name: get_short_help(command) for command in group.load_commands().values()}
+            commands = [group.get_command(click.Context(group), name) for name in short_helps]
+            assert short_helps == {command.name: get_short_help(command) for command in commands if command}
 
 
 @pytest.mark.parametrize(
