@@ -3,7 +3,6 @@
 The subcommands are named after those of ``fuel2 config``.
 """
 
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -20,9 +19,10 @@ from configdb_sync.cli.formats import output_option
 from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
-    check_bare_key,
+    combine_options,
     data_source_option,
     file_option,
+    key_option,
     level_option,
     read_value_file,
     reason_option,
@@ -41,28 +41,19 @@ _USE_FILE_HINT = "give the secret with --value-file FILE, or --value-file - for 
 _MAX_VALUE_LENGTH = 60
 _KEY_HELP = 'The key, such as a.b. Write a."b.c" if a segment contains a dot.'
 
-_key_option = click.option("--key", "-k", type=check_bare_key, metavar="KEY", help=_KEY_HELP)
 _all_keys_option = click.option(
     "--all-keys", "--yes", is_flag=True, help="Select all of the data source's keys at this level."
 )
-
-
-def _add_value_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the options that specify a value and its type, and the flags that disable the checks for typos."""
-    options = [
-        click.option(
-            "--value", "-v", metavar="TEXT", help="The value. Other users can see it, so use --value-file for secrets."
-        ),
-        file_option("--value-file", text="Read the value from FILE, or - for standard input.", allow_dash=True),
-        click.option("--type", "-t", "type_name", type=click.Choice(typed.TYPES), help="Type of the value."),
-        click.option("--new-key", is_flag=True, help="Allow a key that none of the affected nodes has yet."),
-        click.option("--new-node", is_flag=True, help="Allow a node that has not been synced yet."),
-        click.option("--change-type", is_flag=True, help="Allow the value's type to change."),
-    ]
-    command: Any = function
-    for option in reversed(options):
-        command = option(command)
-    return command  # type: ignore[no-any-return]
+_value_options = combine_options(
+    click.option(
+        "--value", "-v", metavar="TEXT", help="The value. Other users can see it, so use --value-file for secrets."
+    ),
+    file_option("--value-file", text="Read the value from FILE, or - for standard input.", allow_dash=True),
+    click.option("--type", "-t", "type_name", type=click.Choice(typed.TYPES), help="Type of the value."),
+    click.option("--new-key", is_flag=True, help="Allow a key that none of the affected nodes has yet."),
+    click.option("--new-node", is_flag=True, help="Allow a node that has not been synced yet."),
+    click.option("--change-type", is_flag=True, help="Allow the value's type to change."),
+)
 
 
 @click.group("config", cls=EditGroup)
@@ -74,7 +65,7 @@ def config() -> None:
 @with_environment(*CONNECTION_SETTINGS, min_id=0)
 @data_source_option()
 @level_option
-@_key_option
+@key_option(_KEY_HELP)
 @output_option(Any, formats=("text", *typed.FORMATS))
 @click.option("--show-lookup", "-s", is_flag=True, help="Show which level each key comes from.")
 @click.option("--values", is_flag=True, help="Show only the values stored at this level.")
@@ -126,8 +117,8 @@ def get_value(
 @with_environment(*CONNECTION_SETTINGS, "wait", min_id=0)
 @data_source_option(required=True)
 @level_option
-@_key_option
-@_add_value_options
+@key_option(_KEY_HELP)
+@_value_options
 @reason_option
 @dry_run_option
 def set_value(
@@ -154,7 +145,7 @@ def set_value(
 @with_environment(*CONNECTION_SETTINGS, "wait", min_id=0)
 @data_source_option(required=True)
 @level_option
-@_key_option
+@key_option(_KEY_HELP)
 @_all_keys_option
 @reason_option
 @dry_run_option
@@ -168,9 +159,9 @@ def delete_value(env: Environment, **options: Any) -> ExitCode:
 @data_source_option("The data source.  [default: the one from which Puppet reads the key]")
 @level_option
 @selection_options
-@_key_option
+@key_option(_KEY_HELP)
 @click.option("--set", "assignments", multiple=True, metavar="KEY=VALUE", help="A key and its value; may be repeated.")
-@_add_value_options
+@_value_options
 @reason_option
 def override(
     env: Environment,
@@ -204,15 +195,7 @@ def override(
 @data_source_option("The data source.  [default: the one in which the key is overridden]")
 @level_option
 @selection_options
-@click.option(
-    "--key",
-    "-k",
-    "keys",
-    type=check_bare_key,
-    multiple=True,
-    metavar="KEY",
-    help=f"{_KEY_HELP} May be repeated.",
-)
+@key_option(f"{_KEY_HELP} May be repeated.", multiple=True)
 @_all_keys_option
 @reason_option
 def remove_override(env: Environment, *, keys: tuple[str, ...], sync: bool, **options: Any) -> ExitCode:

@@ -15,8 +15,8 @@ from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.cli.help import command, is_quiet, set_hint_environment
 from configdb_sync.cli.history_output import VERSION_DIFF_TABLE, VersionDiffOutput, show_version_diff
 from configdb_sync.cli.options import (
-    check_bare_key,
     data_source_option,
+    key_option,
     level_option,
     selection_options,
     show_secrets_option,
@@ -103,7 +103,7 @@ def _parse_environment_ids(
     help="The environment ID, or two IDs to compare.  [default: the env setting, or the only environment]",
 )
 @selection_options
-@click.option("--key", "-k", type=check_bare_key, metavar="KEY", help="Compare only this key.")
+@key_option("Compare only this key.")
 @click.option("--details", is_flag=True, help="Show every difference, even if there are many.")
 @data_source_option("Compare two versions of this data source.")
 @level_option
@@ -154,23 +154,23 @@ def diff(
             "cannot be combined with --data-source, which compares the versions of one document",
             hint="select a node's document with --level nodes=NAME, or omit --data-source to compare nodes",
         )
-    with Workspace.from_session(session) as workspace:
-        env, *other_envs = [*map(workspace.environment, environments)] or [workspace.environment()]
-        set_hint_environment(env.id)
-        if data_source is None:
-            comparison = env.compare(*other_envs, key=key, node=node, role=role, show_secrets=show_secrets)
-            _show_comparison(comparison, output, details=details)
-            show_notes(comparison.notes)
-            show_masking_note(
-                [(item.path, group.value) for items in comparison.keys for item in items for group in item.groups]
-            )
-            has_differences = comparison.has_differences
-        else:
-            document = env.history.document(data_source, level=level, values=values)
-            version_diff = document.diff(old, new or "last", show_secrets=show_secrets)
-            show_version_diff(version_diff, output)
-            show_masking_note([(change.path, change.before, change.after) for change in version_diff.changes])
-            has_differences = bool(version_diff.changes)
+    workspace = Workspace.from_session(session)
+    env, *other_envs = [*map(workspace.environment, environments)] or [workspace.environment()]
+    set_hint_environment(env.id)
+    if data_source is None:
+        comparison = env.compare(*other_envs, key=key, node=node, role=role, show_secrets=show_secrets)
+        _show_comparison(comparison, output, details=details)
+        show_notes(comparison.notes)
+        show_masking_note(
+            [(item.path, group.value) for items in comparison.keys for item in items for group in item.groups]
+        )
+        has_differences = comparison.has_differences
+    else:
+        document = env.history.document(data_source, level=level, values=values)
+        version_diff = document.diff(old, new or "last", show_secrets=show_secrets)
+        show_version_diff(version_diff, output)
+        show_masking_note([(change.path, change.before, change.after) for change in version_diff.changes])
+        has_differences = bool(version_diff.changes)
     return ExitCode.DRIFT if exit_code and has_differences else ExitCode.OK
 
 

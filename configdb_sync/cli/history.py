@@ -28,9 +28,9 @@ from configdb_sync.cli.history_output import (
 )
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
-    check_bare_key,
     data_source_option,
     env_option,
+    key_option,
     level_option,
     reason_option,
     with_session,
@@ -91,9 +91,7 @@ def history() -> None:
     help="Maximum number of entries to show.  [default: 20, or no limit with --since]",
 )
 @click.option("--since", metavar="TIME", help="Show only entries since this time, such as 12h, 7d or 2027-03-01.")
-@click.option(
-    "--key", "-k", type=check_bare_key, metavar="KEY", help="Show only changes to this key, its parents or its subkeys."
-)
+@key_option("Show only changes to this key, its parents or its subkeys.")
 @table_options(HistoryOutput | VersionListOutput, ENTRY_TABLE, VERSION_TABLE)
 def list_entries(
     env_history: History,

@@ -22,10 +22,10 @@ from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
     NAILGUN_SETTINGS,
     SYNC_SETTINGS,
+    names_option,
     reason_option,
     selection_options,
     show_secrets_option,
-    split_names,
     target_option,
     with_environment,
     yes_option,
@@ -250,13 +250,7 @@ def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any)
     "  [default: the directory used by the last sync, if Nailgun is not configured]",
 )
 @_names_argument
-@target_option(
-    "--node",
-    multiple=True,
-    metavar="LIST",
-    callback=split_names,
-    help="The nodes to forget. Equivalent to the NAME arguments.",
-)
+@names_option("--node", "The nodes to forget. Equivalent to the NAME arguments.")
 @click.option(
     "--delete",
     "remove",

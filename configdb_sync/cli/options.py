@@ -205,10 +205,9 @@ def with_environment[F: Callable[..., Any]](
         def wrapper(session: Session, *args: Any, environment: int | None, **kwargs: Any) -> Any:
             # A command may declare its own --from option. That directory is also used to infer the environment.
             node_source = kwargs.pop("source") if source else kwargs.get("source") or kwargs.get("files")
-            with Workspace.from_session(session) as workspace:
-                env = workspace.environment(environment, node_source)
-                set_hint_environment(env.id)
-                return function(env, *args, **kwargs)
+            env = Workspace.from_session(session).environment(environment, node_source)
+            set_hint_environment(env.id)
+            return function(env, *args, **kwargs)
 
         help_text = "The environment ID.  [default: the env setting, or the only environment]"
         decorated: Any = _source_option(wrapper) if source else wrapper
@@ -216,6 +215,11 @@ def with_environment[F: Callable[..., Any]](
         return with_session(*setting_names, needs_state=needs_state)(decorated)  # type: ignore[no-any-return]
 
     return decorate
+
+
+def combine_options[F: Callable[..., Any]](*options: Callable[[F], F]) -> Callable[[F], F]:
+    """Return a decorator that adds several options, which the help lists in the given order."""
+    return lambda function: functools.reduce(lambda command, option: option(command), reversed(options), function)
 
 
 def _grouped_option[F: Callable[..., Any]](heading: str, *names: str, **attributes: Any) -> Callable[[F], F]:
@@ -361,6 +365,12 @@ def check_bare_key(text: str) -> str:
     return text
 
 
+def key_option[F: Callable[..., Any]](help_text: str, *, multiple: bool = False) -> Callable[[F], F]:
+    """Return the ``--key`` option. The command receives it as ``key``, or as ``keys`` if ``multiple`` is true."""
+    name = "keys" if multiple else "key"
+    return click.option("--key", "-k", name, type=check_bare_key, multiple=multiple, metavar="KEY", help=help_text)
+
+
 _source_option = target_option(
     "--from",
     "source",
@@ -381,23 +391,12 @@ yes_option = click.option("--yes", "-y", is_flag=True, help="Do not ask for conf
 show_secrets_option = click.option("--show-secrets", is_flag=True, help="Show secrets in clear text.")
 
 
-def selection_options[F: Callable[..., Any]](function: F) -> F:
-    """Add ``--node`` and ``--role``, whose values can be passed to the API as ``node`` and ``role``."""
-    help_by_flag = {
-        "--role": "Select nodes by role (comma-separated).",
-        "--node": "Select nodes by ID, host name, FQDN or name in the Fuel UI (comma-separated).",
-    }
-    for flag, help_text in help_by_flag.items():
-        function = target_option(flag, multiple=True, metavar="LIST", callback=split_names, help=help_text)(function)
-    return function
-
-
 def split_list(_context: click.Context, _option: click.Parameter, option_values: tuple[str, ...]) -> tuple[str, ...]:
     """Split an option's comma-separated values. For example, ``--node 1,2 --node 3`` produces ``("1", "2", "3")``."""
     return tuple(name.strip() for text in option_values for name in text.split(",") if name.strip())
 
 
-def split_names(
+def _split_names(
     context: click.Context, option: click.Parameter, option_values: tuple[str, ...]
 ) -> tuple[str, ...] | None:
     """Split the values of ``--node`` or ``--role``, or return None if the option was not given."""
@@ -406,3 +405,14 @@ def split_names(
         # An empty shell variable must never select all nodes.
         raise SettingsError(f"{option.opts[0]} does not specify a {option.name}", hint="pass at least one name")
     return names or None
+
+
+def names_option[F: Callable[..., Any]](flag: str, help_text: str) -> Callable[[F], F]:
+    """Return an option whose value can be passed to the API as ``node`` or ``role``."""
+    return target_option(flag, multiple=True, metavar="LIST", callback=_split_names, help=help_text)
+
+
+selection_options = combine_options(
+    names_option("--node", "Select nodes by ID, host name, FQDN or name in the Fuel UI (comma-separated)."),
+    names_option("--role", "Select nodes by role (comma-separated)."),
+)

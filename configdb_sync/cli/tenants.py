@@ -108,8 +108,7 @@ def _with_tenants[F: Callable[..., Any]](function: F, *, needs_state: bool = Tru
     @with_session(*CONNECTION_SETTINGS, needs_state=needs_state)
     @functools.wraps(function)
     def wrapper(session: Session, **options: Any) -> Any:
-        with Workspace.from_session(session) as workspace:
-            return function(workspace.tenants, **options)
+        return function(Workspace.from_session(session).tenants, **options)
 
     return wrapper  # type: ignore[return-value]
 

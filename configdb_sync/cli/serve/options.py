@@ -8,7 +8,7 @@ import click
 
 from configdb_sync.api.admin.serve import ServiceOptions
 from configdb_sync.cli.help import GroupedOption
-from configdb_sync.cli.options import FiniteRange, file_option
+from configdb_sync.cli.options import FiniteRange, combine_options, file_option
 
 NON_NEGATIVE = FiniteRange(0)
 
@@ -32,7 +32,7 @@ _HEADING = "Services"
 _topic_field = partial(field_option, ServiceOptions, cls=GroupedOption, heading=_HEADING)
 _topic_file = partial(file_option, cls=GroupedOption, heading=_HEADING)
 _topic_flag = partial(click.option, is_flag=True, cls=GroupedOption, heading=_HEADING)
-_SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
+shared_options = combine_options(
     _topic_field(
         "--auth",
         "token|keystone|none",
@@ -59,10 +59,3 @@ _SHARED_OPTIONS: tuple[Callable[[Any], Any], ...] = (
     _topic_field("--workers", "N", "Number of processes.", click.IntRange(1, 64)),
     _topic_field("--threads", "N", "Number of threads per port in each process.", click.IntRange(1, 64)),
 )
-
-
-def shared_options[F: Callable[..., Any]](function: F) -> F:
-    """Add the options for the fields of ``ServiceOptions``."""
-    for option in reversed(_SHARED_OPTIONS):
-        function = option(function)
-    return function
