@@ -35,9 +35,8 @@ def load_reader_map(session: Session, environment_id: int | None) -> ReaderMap |
         return None
 
     def fetch_release_and_tasks(nailgun: NailgunClient) -> tuple[str | None, TaskList | None]:
-        return nailgun.get_release_version(environment_id), build_task_list(
-            nailgun.get_deployment_tasks(environment_id)
-        )
+        release = nailgun.get_release_version(environment_id)
+        return release, build_task_list(nailgun.get_deployment_tasks(environment_id))
 
     release, tasks = session.query_nailgun(fetch_release_and_tasks, "the tasks") or (None, None)
     return load_release(session.master, environment_id, release, tasks, _find_cache_file(session, environment_id))

@@ -143,7 +143,11 @@ class _BusProvider(Provider):
         with open_bus(settings) as bus:
             if not node_ids:
                 nodes = MCollectiveNodes(
-                    bus, env=environment_id, timeout=settings.mco_timeout, expected_ids=expected_ids
+                    bus,
+                    env=environment_id,
+                    writable=settings.writable,
+                    timeout=settings.mco_timeout,
+                    expected_ids=expected_ids,
                 )
                 node_ids = sorted({*nodes.list_ids(), *expected_ids}, key=natural_sort_key)
             yield from remove_over_bus(bus, program, node_ids, request, timeout=settings.mco_timeout)
