@@ -1,8 +1,7 @@
 """``configdb-sync admin services``."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import replace
-from typing import Any
 
 import click
 
@@ -68,27 +67,11 @@ def show_setup(setup: PageSetup) -> ExitCode:
     return exit_code
 
 
-def listen_option[F: Callable[..., Any]](subject: str, default_port: int) -> Callable[[F], F]:
-    """Return the ``--listen`` option. ``subject`` describes the server in the help, such as "the page"."""
-    return click.option(
-        "--listen",
-        metavar="HOST:PORT",
-        help=f"Address of {subject}.  [default: the current address, or the master's admin address with port"
-        f" {default_port}]",
-    )
-
-
 def show_firewall_command(subject: str, firewall_command: str | None) -> None:
     """Print the firewall command that opens a server's port, if the port is blocked."""
     if firewall_command is not None:
         show_message(f"The master's firewall still blocks {subject}. To open it, run:")
         click.echo(f"  {firewall_command}")
-
-
-def show_kept_services(updates: Iterable[ServiceUpdate], other_command: str) -> None:
-    """List the services that remain enabled after ``--disable``."""
-    if names := [update.name for update in updates if update.is_enabled]:
-        show_message(f"The settings file or {other_command} keeps these services on: {', '.join(names)}.")
 
 
 def show_updates(updates: Iterable[ServiceUpdate]) -> ExitCode:
