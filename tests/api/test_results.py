@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from configdb_sync import api
-from configdb_sync.api import public
 from configdb_sync.basics.common.truth import NoTruthValue
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
@@ -47,8 +46,8 @@ def test_result_as_a_condition_raises_and_names_attributes_that_exist(env: api.E
 
 def test_every_exported_result_refuses_to_be_a_condition() -> None:
     parts_of_a_report = {"TaskResult", "TransactionResult"}
-    names = {name for name in public.__all__ if name.endswith(("Result", "Report", "Plan"))}
-    assert {name for name in names if not issubclass(getattr(public, name), NoTruthValue)} == parts_of_a_report
+    names = {name for name in api.__all__ if name.endswith(("Result", "Report", "Plan"))}
+    assert {name for name in names if not issubclass(getattr(api, name), NoTruthValue)} == parts_of_a_report
 
 
 @pytest.mark.parametrize("value", [True, False, None, 4, 0.5, "kvm", [], {}])

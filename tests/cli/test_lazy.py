@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from configdb_sync import api
-from configdb_sync.api import public
 from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.support.command_line import CommandLine
 from tests.support.trees import create_node_trees
@@ -32,10 +31,6 @@ except SystemExit:
     pass
 print(*sys.modules, file=sys.stderr)
 """
-IMPORT_ALL_COMMANDS = (
-    "import pkgutil, configdb_sync.cli as package;"
-    "[__import__(module.name) for module in pkgutil.walk_packages(package.__path__, 'configdb_sync.cli.')]"
-)
 
 
 def list_imported_modules(*arguments: str, call: str = "main(sys.argv[1:])") -> set[str]:
@@ -90,11 +85,10 @@ def test_lookup_does_not_import_other_operations(cli: CommandLine, tmp_path: Pat
 
 
 @pytest.mark.slow
-def test_no_command_imports_the_whole_api() -> None:
-    """A single name from ``configdb_sync.api`` itself would load every operation."""
-    modules = list_imported_modules(call=IMPORT_ALL_COMMANDS)
-    assert "configdb_sync.cli.admin.encryption" in modules
-    assert "configdb_sync.api.public" not in modules
+def test_api_package_imports_its_names_on_first_use() -> None:
+    """Every command imports the package, so it must not load the operations."""
+    modules = list_imported_modules(call="import configdb_sync.api")
+    assert select_modules_in_packages(modules, API_MODULES) == {"configdb_sync.api"}
 
 
 @pytest.mark.slow
@@ -116,6 +110,6 @@ def test_frequent_commands_do_not_import_other_operations(
 
 
 def test_api_exports_every_public_name() -> None:
-    assert all(getattr(api, name) is getattr(public, name) for name in public.__all__)
-    assert set(public.__all__) <= set(dir(api))
+    assert all(hasattr(api, name) for name in api.__all__)
+    assert set(api.__all__) <= set(dir(api))
     assert not hasattr(api, "Nonsense")

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from selenium.webdriver import Chrome
 
-from configdb_sync.api import public
+from configdb_sync import api
 from tests.support.documents import parse_commands
 from tests.support.fixtures import ROOT
 
@@ -65,7 +65,7 @@ def test_every_command_fits_a_laptops_screen_and_is_copied_without_prompt_or_out
 def test_site_builds_and_its_search_finds_every_public_name(site: Path) -> None:
     entries = json.loads((site / "search/search_index.json").read_bytes())["docs"]
     names = {entry["location"].rpartition(".")[2] for entry in entries}
-    assert {*public.__all__, "set_many"} - names == set()
+    assert {*api.__all__, "set_many"} - names == set()
     assert ("docs/how-to/install.html#uninstall", "Uninstall") in {
         (item["location"], item["title"]) for item in entries
     }
