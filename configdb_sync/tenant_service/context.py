@@ -6,7 +6,7 @@ from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import Clock, SystemClock
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service.metrics import RequestMetrics
-from configdb_sync.tenant_service.status_page.sign_in import SignIn
+from configdb_sync.tenant_service.sign_in import SignIn
 from configdb_sync.tenants.outbox_worker import OutboxWorker
 from configdb_sync.tenants.parameters import PageLimits
 from configdb_sync.tenants.paths import ResourcePath

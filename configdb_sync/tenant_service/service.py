@@ -42,8 +42,8 @@ from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
 from configdb_sync.tenant_service.messages import MAX_UNEXPECTED_BODY_BYTES
 from configdb_sync.tenant_service.policy import TenantTokenAccess
-from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions, Sessions, TokenSessions
-from configdb_sync.tenant_service.status_page.sign_in import SignIn
+from configdb_sync.tenant_service.sessions import KeystoneSessions, Sessions, TokenSessions
+from configdb_sync.tenant_service.sign_in import SignIn
 from configdb_sync.tenants.outbox_worker import LazyClient, OutboxWorker
 from configdb_sync.tenants.proxy_check import find_proxy_problem
 from configdb_sync.tenants.registry import Registry, open_registry

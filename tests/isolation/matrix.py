@@ -31,8 +31,8 @@ from configdb_sync.infrastructure.web.access import Access
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service import routes as tenant_routes
 from configdb_sync.tenant_service.app import TenantsApplication
-from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions
-from configdb_sync.tenant_service.status_page.sign_in import SignIn
+from configdb_sync.tenant_service.sessions import KeystoneSessions
+from configdb_sync.tenant_service.sign_in import SignIn
 from tests.isolation.callers import READ_ROLE
 from tests.operations.status.signing_in import create_cookie
 from tests.support.command_line import CommandLine

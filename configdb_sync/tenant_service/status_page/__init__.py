@@ -1,4 +1,4 @@
-"""HTTP handlers and sign-in for the status page and its JSON API.
+"""HTTP handlers for the status page and its JSON API.
 
 The ``status`` package reads the data and renders the HTML.
 """

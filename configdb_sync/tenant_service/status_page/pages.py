@@ -30,8 +30,8 @@ from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.handlers import read_audit_page, read_tenant_page
 from configdb_sync.tenant_service.parameters import LookupFormQuery, SignInQuery, TenantListQuery
 from configdb_sync.tenant_service.routing import Match, Request, Router
+from configdb_sync.tenant_service.sign_in import SECURITY_HEADERS, SignIn, html_response
 from configdb_sync.tenant_service.status_page.handlers import open_status_reader
-from configdb_sync.tenant_service.status_page.sign_in import SECURITY_HEADERS, SignIn, html_response
 from configdb_sync.tenants.parameters import NumberedPageQuery, Query
 from configdb_sync.tenants.urls import add_query
 

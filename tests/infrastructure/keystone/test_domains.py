@@ -14,7 +14,7 @@ from configdb_sync.infrastructure.keystone.authentication import create_keystone
 from configdb_sync.infrastructure.keystone.clouds import Domain
 from configdb_sync.infrastructure.keystone.passwords import log_in
 from configdb_sync.infrastructure.web.keystone_access import KeystoneAccess
-from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions
+from configdb_sync.tenant_service.sessions import KeystoneSessions
 from tests.peers.keystone import Keystone
 from tests.support.deployment_data import write_master_config, write_yaml
 

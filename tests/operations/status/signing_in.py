@@ -4,7 +4,7 @@ from urllib.parse import urlencode
 
 from configdb_sync.infrastructure.keystone.clouds import Cloud
 from configdb_sync.infrastructure.web.access import OpenAccess
-from configdb_sync.tenant_service.status_page.sessions import KeystoneSessions
+from configdb_sync.tenant_service.sessions import KeystoneSessions
 from tests.tenants.support import Api, Reply
 
 FORM_CONTENT_TYPE = "Content-Type: application/x-www-form-urlencoded"

@@ -13,8 +13,8 @@ from configdb_sync.errors import AccessError, UnavailableError
 from configdb_sync.infrastructure.web.access import Caller, TokenAccess
 from configdb_sync.infrastructure.web.errors import HTTPError
 from configdb_sync.infrastructure.web.requests import Environ
-from configdb_sync.tenant_service.status_page.sessions import SESSION_SECONDS, TokenSessions
-from configdb_sync.tenant_service.status_page.sign_in import SignIn, SignInFailures
+from configdb_sync.tenant_service.sessions import SESSION_SECONDS, TokenSessions
+from configdb_sync.tenant_service.sign_in import SignIn, SignInFailures
 from tests.operations.status.signing_in import NOW, create_cookie, create_keystone_sessions
 from tests.support.clocks import ManualClock
 from tests.tenants.support import open_state_registry

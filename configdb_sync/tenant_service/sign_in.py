@@ -1,4 +1,4 @@
-"""Signing in and out over HTTP: the form, the session cookie, and defenses against guessing and CSRF."""
+"""Signing in to the status page and out of it: the form, the cookie, and defenses against guessing and CSRF."""
 
 import hashlib
 import re
@@ -26,7 +26,7 @@ from configdb_sync.infrastructure.web.requests import (
 from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import ROOT_URL, SIGN_IN_URL
-from configdb_sync.tenant_service.status_page.sessions import (
+from configdb_sync.tenant_service.sessions import (
     SESSION_EXPIRED_MESSAGE,
     Sessions,
     build_unauthorized_error,
