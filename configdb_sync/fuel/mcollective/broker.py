@@ -12,7 +12,7 @@ from configdb_sync.basics.common import tls_errors
 from configdb_sync.basics.common.clock import Clock, generate_message_id
 from configdb_sync.errors import BusError
 from configdb_sync.fuel.mcollective import transport
-from configdb_sync.fuel.mcollective.bus_settings import BrokerHost, BusSettings, Destination, ReplyQueue
+from configdb_sync.fuel.mcollective.bus_settings import BrokerHost, BusSettings, Destination
 from configdb_sync.fuel.mcollective.envelope import sanitize_line
 from configdb_sync.fuel.mcollective.transport import BrokerLostError, Inbox, Message, PollingTransport, StompConnection
 
@@ -59,7 +59,8 @@ class BrokerConnection:
         Raises ``BrokerUnreachableError`` or ``LoginRefusedError``.
         """
         self.host = host
-        self.reply_queue: ReplyQueue = settings.connector.build_reply_queue(reply_queue_name)
+        # RabbitMQ creates this queue when it sees the reply-to header. The client must not subscribe to it.
+        self.reply_queue = f"/temp-queue/mcollective_reply_{reply_queue_name}"
         self._settings = settings
         self._clock = clock
         self._inbox = Inbox()
@@ -68,8 +69,6 @@ class BrokerConnection:
         self._connection = StompConnection(self._transport)
         try:
             self._heartbeat_timeout = self._log_in()
-            if self.reply_queue.subscription is not None:
-                self.subscribe(self.reply_queue.subscription, "replies")
         except BaseException:
             self._transport.close()
             raise
@@ -245,12 +244,23 @@ class BrokerPool:
         self._idle: list[BrokerConnection] = []
         self._preferred_index = 0
 
-    def acquire(self, retry_seconds: float = 0.0) -> BrokerConnection:
-        """Return an idle connection or open a new one. Raises ``BusError``.
+    @contextmanager
+    def borrow(self, retry_seconds: float = 0.0) -> Iterator[BrokerConnection]:
+        """Lend an idle or new connection to a ``with`` block, and close it if the block fails. Raises ``BusError``.
 
         If no broker is reachable, this method retries until it has made the configured number of attempts and
         ``retry_seconds`` have passed. Use ``retry_seconds`` to give a broker time to restart.
         """
+        connection = self._acquire(retry_seconds)
+        try:
+            yield connection
+        except BaseException:
+            connection.close()
+            raise
+        with self._lock:
+            self._idle.append(connection)
+
+    def _acquire(self, retry_seconds: float) -> BrokerConnection:
         while True:
             with self._lock:
                 connection = self._idle.pop() if self._idle else None
@@ -259,11 +269,6 @@ class BrokerPool:
             if connection.is_usable:
                 return connection
             connection.close()
-
-    def release(self, connection: BrokerConnection) -> None:
-        """Return a connection to the pool."""
-        with self._lock:
-            self._idle.append(connection)
 
     def close(self) -> None:
         """Close all idle connections."""
@@ -336,10 +341,9 @@ def check_broker(host: BrokerHost, settings: BusSettings, clock: Clock, probe_id
     """
     connection = BrokerConnection(host, settings, clock.monotonic, probe_identity)
     try:
-        connector = settings.connector
         for exchange_kind, target in (
-            ("directed", connector.route_to_node(probe_identity, connection.reply_queue)),
-            ("broadcast", connector.route_to_all(probe_identity, connection.reply_queue)),
+            ("directed", settings.route_to_node(probe_identity, connection.reply_queue)),
+            ("broadcast", settings.route_to_all(probe_identity, connection.reply_queue)),
         ):
             connection.subscribe(target.destination, f"{probe_identity}-{exchange_kind}")
             # Deliberately not a valid request, so that no node would act on it.

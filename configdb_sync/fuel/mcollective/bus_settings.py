@@ -30,50 +30,6 @@ class Destination:
 
 
 @dataclass(frozen=True)
-class ReplyQueue:
-    """A connection's reply queue: the ``reply-to`` header, and the destination to subscribe to, if any."""
-
-    reply_to: str
-    subscription: str | None = None
-
-
-@dataclass(frozen=True)
-class RabbitMQConnector:
-    """Routes messages like MCollective's ``rabbitmq`` connector, with two exchanges and temporary reply queues.
-
-    To support another broker, such as ActiveMQ, write a class with the same methods.
-    """
-
-    sender: str
-    ttl: int
-    collective: str = "mcollective"
-    multiplex: bool = False
-
-    def build_reply_queue(self, name: str) -> ReplyQueue:
-        """Return a temporary queue for the nodes' replies.
-
-        RabbitMQ creates the queue when it sees the ``reply-to`` header, and delivers the replies automatically. The
-        client must not subscribe to the queue.
-        """
-        return ReplyQueue(f"/temp-queue/mcollective_reply_{name}")
-
-    def route_to_node(self, identity: str, reply_queue: ReplyQueue) -> Destination:
-        """Return the destination of one node. Raises ``BusError`` if ``identity`` is invalid."""
-        if not IDENTITY_PATTERN.fullmatch(identity):
-            raise BusError(f"{identity[:80]!r} is not a valid MCollective identity", hint=_IDENTITY_HINT)
-        return Destination(f"/exchange/{self.collective}_directed/{identity}", self._build_headers(reply_queue))
-
-    def route_to_all(self, agent: str, reply_queue: ReplyQueue) -> Destination:
-        """Return the destination that broadcasts to ``agent`` on all nodes."""
-        exchange = f"/exchange/{self.collective}_broadcast"
-        return Destination(exchange if self.multiplex else f"{exchange}/{agent}", self._build_headers(reply_queue))
-
-    def _build_headers(self, reply_queue: ReplyQueue) -> dict[str, str]:
-        expiration_milliseconds = min((self.ttl + _EXPIRATION_MARGIN_SECONDS) * 1000, _MAX_EXPIRATION_MILLISECONDS)
-        return {"reply-to": reply_queue.reply_to, "expiration": str(expiration_milliseconds), "mc_sender": self.sender}
-
-
-@dataclass(frozen=True)
 class BrokerTLS:
     """The TLS settings for one broker.
 
@@ -139,16 +95,26 @@ class BusSettings:
     warnings: tuple[str, ...] = ()
 
     @property
-    def connector(self) -> RabbitMQConnector:
-        """The connector that routes messages for these settings."""
-        signer = self.signer
-        return RabbitMQConnector(signer.identity, signer.ttl, signer.collective, self.multiplex)
-
-    @property
     def secrets(self) -> tuple[str, ...]:
         """The strings to mask in all output, longest first."""
         secrets = {self.signer.psk.decode("utf-8", "replace"), *(host.password for host in self.hosts)}
         return tuple(sorted((secret for secret in secrets if secret), key=len, reverse=True))
+
+    def route_to_node(self, identity: str, reply_queue: str) -> Destination:
+        """Return the destination of one node. Raises ``BusError`` if ``identity`` is invalid."""
+        if not IDENTITY_PATTERN.fullmatch(identity):
+            raise BusError(f"{identity[:80]!r} is not a valid MCollective identity", hint=_IDENTITY_HINT)
+        return self._route(f"directed/{identity}", reply_queue)
+
+    def route_to_all(self, agent: str, reply_queue: str) -> Destination:
+        """Return the destination that broadcasts to ``agent`` on all nodes."""
+        return self._route("broadcast" if self.multiplex else f"broadcast/{agent}", reply_queue)
+
+    def _route(self, path: str, reply_queue: str) -> Destination:
+        """Address a message as MCollective's ``rabbitmq`` connector does."""
+        expiration = min((self.signer.ttl + _EXPIRATION_MARGIN_SECONDS) * 1000, _MAX_EXPIRATION_MILLISECONDS)
+        headers = {"reply-to": reply_queue, "expiration": str(expiration), "mc_sender": self.signer.identity}
+        return Destination(f"/exchange/{self.signer.collective}_{path}", headers)
 
 
 _OPTION_PATTERN = re.compile(r"(.+?)\s*=\s*(.+)", re.ASCII)

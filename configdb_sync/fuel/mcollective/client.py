@@ -2,8 +2,9 @@
 
 import logging
 from collections import deque
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Self
 
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_message_id
@@ -79,22 +80,17 @@ class BusRpc(Rpc):
         reply_filter = _ReplyFilter(self._settings, (), self._history)
         lost_connections = 0
         while True:
-            connection = self._pool.acquire()
             try:
-                self._collect_pongs(connection, reply_filter, set(expected), timeout)
-                if not reply_filter.responders or not reply_filter.responders.issuperset(expected):
-                    self._check_delivery(connection)
+                with self._pool.borrow() as connection:
+                    self._collect_pongs(connection, reply_filter, set(expected), timeout)
+                    if not reply_filter.responders or not reply_filter.responders.issuperset(expected):
+                        self._check_delivery(connection)
             except BrokerLostError as error:
-                connection.close()
                 _log.debug("lost the connection to the broker: %s", error)
                 if error.is_permanent or lost_connections == self._settings.limits.reconnects:
                     raise
                 lost_connections += 1
-            except BaseException:
-                connection.close()
-                raise
             else:
-                self._pool.release(connection)
                 _log.debug("%d nodes replied to the discovery ping", len(reply_filter.responders))
                 return sorted(reply_filter.responders, key=natural_sort_key)
 
@@ -119,9 +115,9 @@ class BusRpc(Rpc):
 
     def _prepare_call(self, agent: str, bodies: Mapping[str, bytes], timeout: float) -> Iterator[Outcome]:
         """Validate every identity and request size now, and return an iterator that performs the call lazily."""
-        connector, max_bytes = self._settings.connector, self._settings.limits.request_bytes
+        max_bytes = self._settings.limits.request_bytes
         for identity, body in bodies.items():
-            connector.route_to_node(identity, connector.build_reply_queue(""))  # raises for an invalid identity
+            self._settings.route_to_node(identity, "")  # raises for an invalid identity
             request_bytes = len(body) * 4 // 3 if self._settings.base64 else len(body)
             if request_bytes > max_bytes:
                 raise MarshalError(
@@ -129,54 +125,38 @@ class BusRpc(Rpc):
                 )
         nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
         reply_filter = _ReplyFilter(self._settings, bodies, self._history)
-        return self._iter_outcomes(_Call(agent, bodies, timeout, nodes, reply_filter))
+        sign = lru_cache(maxsize=1)(self._build_signed_message)  # Most nodes get the same request.
+        return self._iter_outcomes(_Call(agent, bodies, timeout, nodes, reply_filter, sign))
 
     def _iter_outcomes(self, call: _Call) -> Iterator[Outcome]:
         """Perform the call and yield each node's outcome, reconnecting if the connection is lost."""
         nodes = call.nodes
-        connection: BrokerConnection | None = None
         lost_connections = 0
-        try:
-            while nodes.has_pending:
-                if connection is None:
-                    connection = self._pool.acquire(call.timeout if lost_connections else 0.0)
-                    # Replies to a lost connection's queue may never arrive, so each connection sends a new request.
-                    call.reply_filter.request_id, call.reply_filter.ping_id = (
-                        generate_message_id(),
-                        generate_message_id(),
-                    )
-                try:
-                    outcomes = self._send_and_receive(connection, call)
-                except BrokerLostError as error:
-                    _log.debug("lost the connection to the broker: %s", error)
-                    connection.close()
-                    connection = None
-                    lost_connections += 1
-                    if error.is_permanent:
-                        raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
-                    nodes.mark_all_absent(self._clock.monotonic())
-                    call.next_ping_at = 0.0
-                    if lost_connections > self._settings.limits.reconnects and nodes.has_pending:
-                        raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
-                    continue
-                if outcomes:
-                    # The broker also disconnects a client that has not read for 30 seconds. Reset the count of lost
-                    # connections whenever the call makes progress, so that a slow caller can still finish.
-                    lost_connections = 0
-                yield from outcomes
-        except BaseException:
-            if connection is not None:
-                connection.close()
-            raise
-        if connection is not None:
-            self._pool.release(connection)
+        while nodes.has_pending:
+            # Replies to a lost connection's queue may never arrive, so each connection sends a new request.
+            call.reply_filter.request_id, call.reply_filter.ping_id = generate_message_id(), generate_message_id()
+            try:
+                with self._pool.borrow(call.timeout if lost_connections else 0.0) as connection:
+                    while nodes.has_pending:
+                        for outcome in self._send_and_receive(connection, call):
+                            # The broker also disconnects a client that has not read for 30 seconds. Reset the count
+                            # whenever the call makes progress, so that a slow caller can still finish.
+                            lost_connections = 0
+                            yield outcome
+            except BrokerLostError as error:
+                _log.debug("lost the connection to the broker: %s", error)
+                lost_connections += 1
+                if error.is_permanent or (lost_connections > self._settings.limits.reconnects and nodes.has_pending):
+                    raise _build_aborted_call_error(error, nodes.pending, lost_connections) from error
+                nodes.mark_all_absent(self._clock.monotonic())
+                call.next_ping_at = 0.0
 
     def _send_and_receive(self, connection: BrokerConnection, call: _Call) -> list[Outcome]:
         """Send the requests that are due, wait for one message, and return the resulting outcomes."""
         now, nodes = self._clock.monotonic, call.nodes
         while (identity := nodes.pop_next(now())) is not None:
-            target = self._settings.connector.route_to_node(identity, connection.reply_queue)
-            connection.send(target, self._get_signed_request(call.bodies[identity], call))
+            target = self._settings.route_to_node(identity, connection.reply_queue)
+            connection.send(target, call.sign(call.bodies[identity], call.agent, call.reply_filter.request_id))
             _log.debug("sent a request to agent %s on node %s", call.agent, identity)
         absent_nodes = nodes.absent
         if absent_nodes and now() >= call.next_ping_at:
@@ -247,17 +227,8 @@ class BusRpc(Rpc):
             causes += f", or its clock is more than {ttl} s ahead"
         return NoReply(identity, f"no reply within {call.timeout:g} s; {causes}")
 
-    def _get_signed_request(self, body: bytes, call: _Call) -> bytes:
-        """Return the signed message for ``body``. The last one is cached, because most nodes get the same request."""
-        request_id = call.reply_filter.request_id
-        signed_request = call.last_request
-        if signed_request is None or signed_request.body is not body or signed_request.request_id != request_id:
-            signed_request = _SignedRequest(body, request_id, self._build_signed_message(body, call.agent, request_id))
-            call.last_request = signed_request
-        return signed_request.message
-
     def _send_ping(self, connection: BrokerConnection, request_id: str, identities: Sequence[str] = ()) -> None:
-        target = self._settings.connector.route_to_all(_DISCOVERY_AGENT, connection.reply_queue)
+        target = self._settings.route_to_all(_DISCOVERY_AGENT, connection.reply_queue)
         connection.send(
             target, self._build_signed_message(envelope.build_ping(), _DISCOVERY_AGENT, request_id, identities)
         )
@@ -269,13 +240,6 @@ class BusRpc(Rpc):
             signer, body=body, agent=agent, request_id=request_id, now=now, identities=identities
         )
         return envelope.encode(message, use_base64=self._settings.base64)
-
-
-@dataclass(frozen=True)
-class _SignedRequest:
-    body: bytes = field(repr=False)
-    request_id: str
-    message: bytes = field(repr=False)
 
 
 @dataclass
@@ -291,9 +255,9 @@ class _Call:
     timeout: float
     nodes: NodeQueue
     reply_filter: _ReplyFilter
+    sign: Callable[[bytes, str, str], bytes]
     next_ping_at: float = 0.0
     overdue_polls: int = 0
-    last_request: _SignedRequest | None = field(default=None, repr=False)
 
 
 class NodeQueue:

@@ -16,7 +16,7 @@ from configdb_sync.fuel.mcollective.broker import (
     IncompatibleBrokerError,
     LoginRefusedError,
 )
-from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, RabbitMQConnector, ReplyQueue
+from configdb_sync.fuel.mcollective.bus_settings import BusLimits
 from configdb_sync.fuel.mcollective.client import BusRpc
 from configdb_sync.fuel.mcollective.transport import BrokerLostError
 from tests.fuel.mcollective.fake import PASSWORD, PSK, TIMEOUT_SECONDS, Peer, build_settings, reply_to_all, run_broker
@@ -224,38 +224,6 @@ def test_connect_frame_has_the_expected_headers() -> None:
     ]
 
 
-def test_reply_queue_is_subscribed_if_the_connector_requires_it() -> None:
-    """A connector for ActiveMQ would need this."""
-    frames = []
-
-    class SubscribingConnector(RabbitMQConnector):
-        def build_reply_queue(self, name: str) -> ReplyQueue:
-            return ReplyQueue(f"/queue/reply.{name}", subscription=f"/queue/reply.{name}")
-
-    class SubscribingSettings(BusSettings):
-        @property
-        def connector(self) -> RabbitMQConnector:
-            return SubscribingConnector("master", 60)
-
-    def record_frames(peer: Peer) -> None:
-        peer.accept_login()
-        for _ in range(2):
-            frame = peer.read()
-            assert frame is not None
-            frames.append((frame.command, frame.headers["destination"], frame.headers.get("reply-to")))
-        peer.read()
-
-    with run_broker(record_frames) as broker:
-        settings = SubscribingSettings(broker.build_settings().hosts, broker.build_settings().signer)
-        connection = BrokerConnection(settings.hosts[0], settings, time.monotonic, "x")
-        connection.send(settings.connector.route_to_node("1", connection.reply_queue), b"x")
-        connection.close()
-    assert frames == [
-        ("SUBSCRIBE", "/queue/reply.x", None),
-        ("SEND", "/exchange/mcollective_directed/1", "/queue/reply.x"),
-    ]
-
-
 def test_failed_subscription_names_the_phase() -> None:
     def send_access_refused(peer: Peer) -> None:
         peer.accept_login()
@@ -342,7 +310,7 @@ def test_reply_arriving_at_the_heartbeat_deadline_is_read() -> None:
         settings = broker.build_settings(heartbeat=1)
         connection = BrokerConnection(settings.hosts[0], settings, clock, "x")
         for _ in range(500):
-            connection.send(settings.connector.route_to_node("1", connection.reply_queue), b"x")
+            connection.send(settings.route_to_node("1", connection.reply_queue), b"x")
             message = connection.receive(60)
             assert message is not None
             assert message.body == b"\0" * 1000
@@ -361,7 +329,7 @@ def test_broker_that_stops_reading_times_out() -> None:
         connection = BrokerConnection(
             broker.build_settings().hosts[0], broker.build_settings(send_timeout=0.5), time.monotonic, "x"
         )
-        target = broker.build_settings().connector.route_to_node("1", connection.reply_queue)
+        target = broker.build_settings().route_to_node("1", connection.reply_queue)
         with pytest.raises(BrokerLostError, match=r"accepted no data for 0\.5 s"):
             connection.send(target, b"x" * 32_000_000)
         finished.set()
@@ -382,9 +350,7 @@ def test_large_messages_in_both_directions_do_not_deadlock() -> None:
 
     with run_broker(send_before_reading) as broker:
         connection = BrokerConnection(broker.build_settings().hosts[0], broker.build_settings(), time.monotonic, "x")
-        connection.send(
-            broker.build_settings().connector.route_to_node("1", connection.reply_queue), b"x" * request_bytes
-        )
+        connection.send(broker.build_settings().route_to_node("1", connection.reply_queue), b"x" * request_bytes)
         first, second = connection.receive(TIMEOUT_SECONDS), connection.receive(TIMEOUT_SECONDS)
         connection.close()
     assert first is not None

@@ -11,9 +11,9 @@ from configdb_sync.fuel.mcollective.bus_settings import (
     BrokerTLS,
     BusLimits,
     BusSettings,
-    RabbitMQConnector,
     read_config,
 )
+from configdb_sync.fuel.mcollective.envelope import Signer
 
 FUEL_CONFIG = """\
 # Managed by Puppet
@@ -210,25 +210,22 @@ def test_missing_file_is_reported(tmp_path: Path) -> None:
 
 
 def test_destinations_match_mcollective() -> None:
-    connector = RabbitMQConnector("master", 4294957)
-    reply_queue = connector.build_reply_queue("x")
-    assert (reply_queue.reply_to, reply_queue.subscription) == ("/temp-queue/mcollective_reply_x", None)
+    settings = BusSettings((), Signer("master", b"key"))
+    reply_queue = "/temp-queue/mcollective_reply_x"
     headers = {"reply-to": "/temp-queue/mcollective_reply_x", "expiration": "4294967000", "mc_sender": "master"}
-    target = connector.route_to_node("17", reply_queue)
+    target = settings.route_to_node("17", reply_queue)
     assert (target.destination, target.headers) == ("/exchange/mcollective_directed/17", headers)
-    assert connector.route_to_all("discovery", reply_queue).destination == "/exchange/mcollective_broadcast/discovery"
+    assert settings.route_to_all("discovery", reply_queue).destination == "/exchange/mcollective_broadcast/discovery"
 
 
 def test_custom_collective_and_multiplexing_change_the_broadcast_destination() -> None:
-    connector = RabbitMQConnector("master", 60, collective="other", multiplex=True)
-    assert (
-        connector.route_to_all("discovery", connector.build_reply_queue("x")).destination == "/exchange/other_broadcast"
-    )
-    assert connector.route_to_node("1", connector.build_reply_queue("x")).headers["expiration"] == "70000"
+    settings = BusSettings((), Signer("master", b"key", collective="other", ttl=60), multiplex=True)
+    assert settings.route_to_all("discovery", "x").destination == "/exchange/other_broadcast"
+    assert settings.route_to_node("1", "x").headers["expiration"] == "70000"
 
 
 @pytest.mark.parametrize("identity", ["", "a/b", "a b", "é", "1\n", "*"])
 def test_invalid_identity_is_rejected(identity: str) -> None:
-    connector = RabbitMQConnector("master", 60)
+    settings = BusSettings((), Signer("master", b"key"))
     with pytest.raises(BusError, match="not a valid MCollective identity"):
-        connector.route_to_node(identity, connector.build_reply_queue("x"))
+        settings.route_to_node(identity, "x")
