@@ -50,11 +50,10 @@ class Agents:
     def run(self, node_id: str, command: str) -> CommandOutput:
         """Run a command on one node. Raises ``NodeError`` if it returns no output, or ``BusError``."""
         # Consume the whole iterator. Otherwise the connection is closed, and the next call has to log in again.
-        for _, output in list(self.run_all(command, [node_id])):
-            if isinstance(output, NodeError):
-                raise output
-            return output
-        raise NodeError("MCollective returned no result for this node", node=node_id)
+        ((_, output),) = self.run_all(command, [node_id])
+        if isinstance(output, NodeError):
+            raise output
+        return output
 
     def upload(self, path: str, content: bytes, node_ids: Sequence[str], *, overwrite: bool) -> Iterator[Outcome]:
         """Upload ``content`` to ``path`` on the nodes, owned by root with mode 0600. Raises ``BusError``."""

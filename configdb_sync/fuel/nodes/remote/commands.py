@@ -15,13 +15,7 @@ from dataclasses import dataclass
 from importlib.resources import files
 
 from configdb_sync.basics.hiera.option_files import OPTION_PATHS
-from configdb_sync.fuel.nodes.node_files import (
-    HIERA_DIR,
-    HIERA_YAML_PATHS,
-    MAX_HIERA_YAML_BYTES,
-    NEW_FILE_MODE,
-    NodeFile,
-)
+from configdb_sync.fuel.nodes.node_files import HIERA_DIR, HIERA_YAML_PATHS, MAX_HIERA_YAML_BYTES
 
 MAX_OUTPUT_BYTES = 1_900_000
 """The output limit of a read command. It is a multiple of 4 for base64 and keeps the message below 2 MB."""
@@ -91,58 +85,9 @@ class CommandBuilder:
         arguments = [argument for chunk in chunks for argument in (chunk.path, chunk.offset, chunk.length)]
         return self.build_command("chunks", *arguments)
 
-    def build_begin_replace_command(
-        self, file: NodeFile, temp_name: str, part_names: Sequence[str], required_link: str = ""
-    ) -> str:
-        """Return a command that prepares to replace ``file``.
-
-        If ``required_link`` is given, the command verifies that this symlink points to the file.
-        """
-        return self.build_command(
-            "replace-begin",
-            *self._build_file_arguments(file),
-            temp_name,
-            required_link and self.root + required_link,
-            *part_names,
-        )
-
-    def build_finish_replace_command(
-        self, file: NodeFile, new_sha256: str, temp_name: str, part_names: Sequence[str]
-    ) -> str:
-        """Return a command that verifies the uploaded content and moves it over ``file``."""
-        return self.build_command("replace-end", *self._build_file_arguments(file), new_sha256, temp_name, *part_names)
-
-    def build_begin_create_command(
-        self, path: str, temp_name: str, writable_paths: Sequence[str], part_names: Sequence[str]
-    ) -> str:
-        """Return a command that prepares to create a file. The file must be at or below one of ``writable_paths``."""
-        allowed_paths = [self.root + allowed_path for allowed_path in writable_paths]
-        return self.build_command(
-            "create-begin", self.hiera_dir, path, temp_name, len(allowed_paths), *allowed_paths, *part_names
-        )
-
-    def build_finish_create_command(
-        self, directory: str, path: str, new_sha256: str, temp_name: str, part_names: Sequence[str]
-    ) -> str:
-        """Return a command that verifies the upload and links the new file into ``directory``."""
-        return self.build_command(
-            "create-end", directory, self.hiera_dir, path, new_sha256, f"{NEW_FILE_MODE:04o}", temp_name, *part_names
-        )
-
-    def build_remove_command(self, file: NodeFile) -> str:
-        """Return the command that removes a file."""
-        return self.build_command("remove", self.hiera_dir, file.path, self.root + file.target, file.sha256)
-
-    def build_discard_command(self, directory: str, temp_name: str, path: str) -> str:
-        """Return a command that cleans up after a failed write. ``directory`` already includes ``root``."""
-        return self.build_command("discard", directory, temp_name, self.hiera_dir, path)
-
     def build_ruby_command(self, program: bytes, *arguments: str) -> str:
         """Return a command that runs a Ruby program. The program is visible in the node's process list."""
         return self.build_command("ruby", base64.b64encode(gzip.compress(program, mtime=0)), *arguments)
-
-    def _build_file_arguments(self, file: NodeFile) -> tuple[str, str, str]:
-        return f"{self.hiera_dir}/{file.path}", self.root + file.target, file.sha256
 
     def build_command(self, script_name: str, *arguments: str | bytes | int) -> str:
         """Return the command that runs a script. Each script documents its arguments in its header comment."""

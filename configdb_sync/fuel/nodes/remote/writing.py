@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from configdb_sync.basics.hiera.splitter import DocumentSplitter
 from configdb_sync.errors import BusError, NodeError, NodeFileError
 from configdb_sync.fuel.nodes import node_files
-from configdb_sync.fuel.nodes.node_files import HIERA_DIR, NodeFile, is_printable_name
+from configdb_sync.fuel.nodes.node_files import HIERA_DIR, NEW_FILE_MODE, NodeFile, is_printable_name
 from configdb_sync.fuel.nodes.remote.agents import (
     LONGEST_PART_NAME,
     Agents,
@@ -39,6 +39,13 @@ from configdb_sync.fuel.nodes.writable import ASTUTE_LINK, WritablePaths
 _REPLY_PATTERN = re.compile(rb"configdb-sync 1 (?P<status>[a-z_]+)(?: (?P<details>[^\n]*))?\n(?:(?P<path>[^\n]*)\n)?")
 _WRITTEN_FILE_PATTERN = re.compile(rb"[0-7]{1,4} \d+ \d+ (?P<sha256>[0-9a-f]{64})")
 _RETRY_HINT = "run the command again"
+_EXPECTED_STATUSES = {
+    "replace-begin": {"ready", "forbidden"},
+    "replace-end": {"written"},
+    "create-begin": {"ready", "forbidden"},
+    "create-end": {"written"},
+    "remove": {"gone"},
+}
 _ERRORS_BY_STATUS = {
     "damaged": ("the upload was corrupted in transit", _RETRY_HINT),
     "lost": ("the temporary file disappeared, probably because another run wrote the same file", _RETRY_HINT),
@@ -78,14 +85,12 @@ class RemoteFileWriter:
         parts = pack_upload(content, self.splitter)
         new_sha256 = hashlib.sha256(content).hexdigest()
         check_upload_path(_build_longest_upload_path(directory, temp_name))
-        begin_command = self.commands.build_begin_replace_command(
-            expected, temp_name, list(parts), ASTUTE_LINK if requires_astute_link else ""
-        )
-        if self._run_command(begin_command, "ready", "forbidden")["status"] == b"forbidden":
+        old_file = f"{self.commands.hiera_dir}/{expected.path}", self.commands.root + expected.target, expected.sha256
+        required_link = self.commands.root + ASTUTE_LINK if requires_astute_link else ""
+        if self._run_script("replace-begin", *old_file, temp_name, required_link, *parts)["status"] == b"forbidden":
             raise writable.build_error(expected.target)
         self._upload_parts(parts, directory, temp_name, path)
-        finish_command = self.commands.build_finish_replace_command(expected, new_sha256, temp_name, list(parts))
-        reply = self._run_command(finish_command, "written")
+        reply = self._run_script("replace-end", *old_file, new_sha256, temp_name, *parts)
         return _parse_written_file(path, expected.target, content, new_sha256, reply)
 
     def create(self, path: str, content: bytes, writable: WritablePaths) -> NodeFile:
@@ -93,11 +98,10 @@ class RemoteFileWriter:
         temp_name = self._generate_temp_name(posixpath.join(HIERA_DIR, path))
         parts = pack_upload(content, self.splitter)
         new_sha256 = hashlib.sha256(content).hexdigest()
-        check_upload_path(
-            _build_longest_upload_path(posixpath.dirname(posixpath.join(self.commands.hiera_dir, path)), temp_name)
-        )
-        begin_command = self.commands.build_begin_create_command(path, temp_name, writable.paths, list(parts))
-        reply = self._run_command(begin_command, "ready", "forbidden")
+        hiera_dir = self.commands.hiera_dir
+        check_upload_path(_build_longest_upload_path(posixpath.dirname(posixpath.join(hiera_dir, path)), temp_name))
+        allowed_paths = [self.commands.root + allowed_path for allowed_path in writable.paths]
+        reply = self._run_script("create-begin", hiera_dir, path, temp_name, len(allowed_paths), *allowed_paths, *parts)
         directory = decode_text(reply["path"] or b"")
         if reply["status"] == b"forbidden":
             raise writable.build_error(directory.removeprefix(self.commands.root))
@@ -109,13 +113,14 @@ class RemoteFileWriter:
             writable.check(target)
             check_upload_path(_build_longest_upload_path(directory, temp_name))
         self._upload_parts(parts, directory, temp_name, path)
-        finish_command = self.commands.build_finish_create_command(directory, path, new_sha256, temp_name, list(parts))
-        reply = self._run_command(finish_command, "written")
+        mode = f"{NEW_FILE_MODE:04o}"
+        reply = self._run_script("create-end", directory, hiera_dir, path, new_sha256, mode, temp_name, *parts)
         return _parse_written_file(path, target, content, new_sha256, reply)
 
     def remove(self, expected: NodeFile) -> None:
         """Remove a file and the directories that were created for it. Raises the same errors as ``replace``."""
-        self._run_command(self.commands.build_remove_command(expected), "gone", action="removed")
+        target = self.commands.root + expected.target
+        self._run_script("remove", self.commands.hiera_dir, expected.path, target, expected.sha256, action="removed")
 
     def _generate_temp_name(self, target: str) -> str:
         """Return a name for the temporary directory.
@@ -139,21 +144,22 @@ class RemoteFileWriter:
         try:
             yield
         except BaseException:
+            command = self.commands.build_command("discard", directory, temp_name, self.commands.hiera_dir, path)
             with contextlib.suppress(NodeError, BusError):
-                self.agents.run(self.node_id, self.commands.build_discard_command(directory, temp_name, path))
+                self.agents.run(self.node_id, command)
             raise
 
-    def _run_command(self, command: str, *expected_statuses: str, action: str = "written") -> re.Match[bytes]:
-        """Run a command and return its parsed reply. Raises ``NodeFileError`` unless the status is an expected one."""
+    def _run_script(self, name: str, *arguments: str | int, action: str = "written") -> re.Match[bytes]:
+        """Run a script and return its parsed reply. Raises ``NodeFileError`` unless the status is an expected one."""
         try:
-            output = self.agents.run(self.node_id, command)
+            output = self.agents.run(self.node_id, self.commands.build_command(name, *arguments))
         except NodeError as error:
             raise _to_file_error(error, action) from error
         reply = _REPLY_PATTERN.fullmatch(output.stdout) if output.exit_code == 0 else None
         if reply is None:
             reason = describe_command_failure(output) or "the node's reply is malformed"
             raise NodeFileError(f"cannot be {action}: {reason}", hint=_RETRY_HINT)
-        if reply["status"].decode("ascii") not in expected_statuses:
+        if reply["status"].decode("ascii") not in _EXPECTED_STATUSES[name]:
             raise _build_status_error(reply, output, action)
         return reply
 
