@@ -158,11 +158,7 @@ class DirectoryNodes:
         if not node_id or not is_printable_name(node_id) or "/" in node_id:
             raise NodeError("the node ID is not a valid directory name", node=escape_name(node_id))
         try:
-            root_fd = os.open(self._root, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-            try:
-                node_fd = os.open(_NODE_PREFIX + node_id, DIRECTORY_OPEN_FLAGS, dir_fd=root_fd)
-            finally:
-                os.close(root_fd)
+            node_fd = os.open(self._root / f"{_NODE_PREFIX}{node_id}", DIRECTORY_OPEN_FLAGS)
         except OSError as error:
             path = f"{escape_name(str(self._root))}/{_NODE_PREFIX}{node_id}"
             cause = f"cannot be opened: {node_files.describe_os_error(error)}"

@@ -120,6 +120,40 @@ class SkippedNode(NodeSnapshot):
     is_undeployed: bool = False
 
 
+class SnapshotBuilder:
+    """Collects the files and errors of one node while the node is being read."""
+
+    def __init__(self, node_id: str, limits: ReadLimits) -> None:
+        self.node_id = node_id
+        self.files: dict[str, NodeFile] = {}
+        self._errors: dict[str, NodeFileError] = {}
+        self._max_bytes = self._remaining_bytes = limits.node_bytes
+
+    def reserve(self, size: int) -> None:
+        """Count a file of ``size`` bytes toward the node's limit. Raises ``NodeFileError`` if it does not fit."""
+        if size > self._remaining_bytes:
+            raise NodeFileError(
+                f"the file was not read, because the node's files exceed {self._max_bytes} bytes in total"
+            )
+        self._remaining_bytes -= size
+
+    def record_error(self, path: str, error: NodeFileError | OSError) -> None:
+        """Record that a file or directory cannot be read. A directory's path ends with a slash."""
+        escaped_path = escape_name(path)
+        if isinstance(error, OSError):
+            error = build_file_error(error, "read", node_id=self.node_id, path=escaped_path)
+        error.node, error.file = self.node_id, escaped_path
+        self._errors[escaped_path] = error.detach()
+        self.files.pop(path, None)
+
+    def build(self, hiera_yaml: bytes | None, option_types: frozenset[str]) -> NodeSnapshot:
+        """Return the snapshot. If several paths lead to one file, all but one of them become errors."""
+        for path, error in find_duplicate_paths(self.files).items():
+            self.record_error(path, error)
+        files, errors = dict(sorted(self.files.items())), dict(sorted(self._errors.items()))
+        return NodeSnapshot(self.node_id, files, errors, hiera_yaml=hiera_yaml, option_types=option_types)
+
+
 # The values of ``Nodes.location``. They are stored with each run.
 BUS_LOCATION = "nodes"
 NAILGUN_LOCATION = "nailgun"
@@ -322,11 +356,6 @@ def build_file_too_large_error(max_bytes: int) -> NodeFileError:
     return NodeFileError(
         f"the file is larger than {max_bytes} bytes", hint="check whether it is really a settings file"
     )
-
-
-def build_node_too_large_error(max_bytes: int) -> NodeFileError:
-    """Return the error to report when the combined size of a node's files exceeds the limit."""
-    return NodeFileError(f"the file was not read, because the node's files exceed {max_bytes} bytes in total")
 
 
 def build_concurrent_write_error() -> NodeFileError:

@@ -20,7 +20,7 @@ from configdb_sync.fuel.nodes.node_files import (
     NodeFile,
     NodeSnapshot,
     ReadLimits,
-    escape_name,
+    SnapshotBuilder,
     is_printable_name,
 )
 from configdb_sync.fuel.nodes.tree import FILE_OPEN_FLAGS, NodeTree, OpenDirectory, ResolvedPath, lstat_or_none
@@ -63,7 +63,7 @@ def read_stable_content(descriptor: int, max_bytes: int) -> tuple[bytes, os.stat
         stat_before = os.fstat(descriptor)
         if stat_before.st_size > max_bytes:
             raise node_files.build_file_too_large_error(max_bytes)
-        content = _read_up_to(descriptor, stat_before.st_size + 1)
+        content = os.pread(descriptor, stat_before.st_size + 1, 0)
         stat_after = os.fstat(descriptor)
         is_unchanged = (stat_before.st_size, stat_before.st_mtime_ns) == (stat_after.st_size, stat_after.st_mtime_ns)
         if len(content) == stat_after.st_size and is_unchanged:
@@ -71,28 +71,11 @@ def read_stable_content(descriptor: int, max_bytes: int) -> tuple[bytes, os.stat
     raise node_files.build_concurrent_write_error()
 
 
-def _read_up_to(descriptor: int, max_bytes: int) -> bytes:
-    chunks: list[bytes] = []
-    offset = 0
-    while offset < max_bytes:
-        chunk = os.pread(descriptor, max_bytes - offset, offset)
-        if not chunk:
-            break
-        chunks.append(chunk)
-        offset += len(chunk)
-    return b"".join(chunks)
-
-
 def read_tree(tree: NodeTree, node_id: str, limits: ReadLimits) -> NodeSnapshot:
     """Read a node's settings files and ``hiera.yaml``. Raises ``NodeError`` if the Hiera directory cannot be listed."""
-    reader = _TreeReader(tree, node_id, limits)
-    reader.read_directory("", ())
-    for path, error in node_files.find_duplicate_paths(reader.files).items():
-        del reader.files[path]
-        reader.record_error(path, error)
-    files, errors = dict(sorted(reader.files.items())), dict(sorted(reader.errors.items()))
-    option_types = _find_option_types(tree)
-    return NodeSnapshot(node_id, files, errors, hiera_yaml=_read_hiera_yaml(tree), option_types=option_types)
+    snapshot = SnapshotBuilder(node_id, limits)
+    _TreeReader(tree, snapshot, limits).read_directory("", ())
+    return snapshot.build(_read_hiera_yaml(tree), _find_option_types(tree))
 
 
 def _find_option_types(tree: NodeTree) -> frozenset[str]:
@@ -124,21 +107,11 @@ def _read_hiera_yaml(tree: NodeTree) -> bytes | None:
 
 
 class _TreeReader:
-    def __init__(self, tree: NodeTree, node_id: str, limits: ReadLimits) -> None:
-        self.files: dict[str, NodeFile] = {}
-        self.errors: dict[str, NodeFileError] = {}
+    def __init__(self, tree: NodeTree, snapshot: SnapshotBuilder, limits: ReadLimits) -> None:
         self._tree = tree
-        self._node_id = node_id
+        self._snapshot = snapshot
         self._limits = limits
-        self._remaining_bytes = limits.node_bytes
         self._entry_count = 0
-
-    def record_error(self, path: str, error: NodeFileError | OSError) -> None:
-        escaped_path = escape_name(path)
-        if isinstance(error, OSError):
-            error = node_files.build_file_error(error, "read", node_id=self._node_id, path=escaped_path)
-        error.node, error.file = self._node_id, escaped_path
-        self.errors[escaped_path] = error.detach()
 
     def read_directory(self, relative_dir: str, ancestor_inodes: tuple[_Inode, ...]) -> None:
         """Read a directory recursively. ``ancestor_inodes`` identifies its parent directories, to detect loops."""
@@ -150,13 +123,17 @@ class _TreeReader:
                 )
         except (OSError, NodeFileError) as error:
             if relative_dir:
-                self.record_error(relative_dir, error)
+                self._snapshot.record_error(relative_dir, error)
                 return
             if isinstance(error, FileNotFoundError):
-                raise node_files.build_missing_hiera_error(self._node_id, _read_hiera_yaml(self._tree)) from error
+                raise node_files.build_missing_hiera_error(
+                    self._snapshot.node_id, _read_hiera_yaml(self._tree)
+                ) from error
             reason = node_files.describe_os_error(error) if isinstance(error, OSError) else error.message
             raise NodeError(
-                f"{HIERA_DIR} cannot be listed: {reason}", hint="check the directory on the node", node=self._node_id
+                f"{HIERA_DIR} cannot be listed: {reason}",
+                hint="check the directory on the node",
+                node=self._snapshot.node_id,
             ) from error
         for name, mode in names_and_modes:
             path = relative_dir + name
@@ -166,7 +143,7 @@ class _TreeReader:
                 if is_printable_name(name):
                     self.read_directory(path + "/", (*ancestor_inodes, inode))
                 else:
-                    self.record_error(path + "/", NodeFileError(UNPRINTABLE_NAME_MESSAGE))
+                    self._snapshot.record_error(path + "/", NodeFileError(UNPRINTABLE_NAME_MESSAGE))
 
     def _list_directory(self, dir_fd: int, ancestor_inodes: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
         """Return a directory's entries as (name, mode) pairs, and the directory's inode.
@@ -203,17 +180,15 @@ class _TreeReader:
             try:
                 if not is_printable_name(path):
                     raise NodeFileError(UNPRINTABLE_NAME_MESSAGE)
-                self.files[path] = self._read_file(directory, path, name)
+                self._snapshot.files[path] = self._read_file(directory, path, name)
             except (NodeFileError, OSError) as error:
-                self.record_error(path, error)
+                self._snapshot.record_error(path, error)
 
     def _read_file(self, directory: OpenDirectory, path: str, name: str) -> NodeFile:
         with directory.resolve(name) as resolved:
             with open_regular_file(resolved) as descriptor:
                 content, file_stat = read_stable_content(descriptor, self._limits.file_bytes)
-            if len(content) > self._remaining_bytes:
-                raise node_files.build_node_too_large_error(self._limits.node_bytes)
-            self._remaining_bytes -= len(content)
+            self._snapshot.reserve(len(content))
             return node_files.build_node_file(path, resolved.target, content, file_stat)
 
 

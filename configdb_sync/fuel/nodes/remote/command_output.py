@@ -47,7 +47,7 @@ _MAX_RECORD_BYTES = 4400
 """The maximum size of a listing record: the Linux path limit of 4096 bytes, plus room for the file's metadata."""
 _MAX_PATH_DEPTH = 100
 _STATE_PATTERN = re.compile(
-    rb"(?P<kind>.) (?P<mode>[0-7]{1,4}) (?P<owner>\d{1,10}) (?P<group>\d{1,10}) (?P<size>\d{1,19}) "
+    rb"(?P<kind>.) (?P<access>[0-7]{1,4} \d{1,10} \d{1,10}) (?P<size>\d{1,19}) "
     rb"(?P<stamp>\S+ \d+ \d+)"
 )
 _DIGEST_PATTERN = re.compile(rb"(?P<escaped>\\?)(?P<digest>[0-9a-f]{64}) [ *](?P<path>.+)")
@@ -163,14 +163,13 @@ def decompress_output(text: bytes, max_bytes: int) -> DecompressedOutput:
 class FileState:
     """A file's metadata, after following symlinks.
 
-    ``kind`` is the type letter from ``find``: ``f``, ``d``, or ``l`` for a dangling symlink. ``stamp`` holds the
-    modification time, device and inode, so that two states compare unequal if the file has changed.
+    ``kind`` is the type letter from ``find``: ``f``, ``d``, or ``l`` for a dangling symlink. ``access`` holds the
+    mode, owner and group, and ``stamp`` holds the modification time, device and inode. Two states therefore compare
+    unequal if the file has changed.
     """
 
     kind: str
-    mode: int
-    owner: int
-    group: int
+    access: bytes
     size: int
     stamp: bytes
 
@@ -193,9 +192,7 @@ def _parse_file_state(text: bytes) -> FileState:
     match = _STATE_PATTERN.fullmatch(text)
     if match is None:
         raise OutputError("the output has malformed file metadata")
-    kind = match["kind"].decode("latin-1")
-    mode_owner_group_size = (int(match["mode"], 8), int(match["owner"]), int(match["group"]), int(match["size"]))
-    return FileState(kind, *mode_owner_group_size, match["stamp"])
+    return FileState(match["kind"].decode("latin-1"), match["access"], int(match["size"]), match["stamp"])
 
 
 @dataclass

@@ -18,6 +18,7 @@ from configdb_sync.fuel.nodes.node_files import (
     NodeFile,
     NodeSnapshot,
     ReadLimits,
+    SnapshotBuilder,
     escape_name,
     is_printable_name,
 )
@@ -49,8 +50,6 @@ class RemoteNodeReader:
     limits: ReadLimits = field(default_factory=ReadLimits)
     _requested_chunks: list[FileChunk] | None = None
     _downloads: dict[str, ChunkedDownload] = field(default_factory=dict)
-    _files: dict[str, NodeFile] = field(default_factory=dict)
-    _errors: dict[str, NodeFileError] = field(default_factory=dict)
     _targets_by_path: dict[str, str] = field(default_factory=dict)
     _directory_states: dict[bytes, FileState] = field(default_factory=dict)
     _directories_to_list: list[bytes] = field(default_factory=list)
@@ -58,7 +57,6 @@ class RemoteNodeReader:
     _prefetched_contents: dict[bytes, tuple[str, bytes]] = field(default_factory=dict)
     _followed_links: set[bytes] = field(default_factory=set)
     _links_to_follow: list[bytes] = field(default_factory=list)
-    _remaining_bytes: int = 0
     _entry_count: int = 0
     _request_count: int = 0
     _hiera_yaml: bytes | None = None
@@ -66,7 +64,7 @@ class RemoteNodeReader:
 
     def __post_init__(self) -> None:
         self._directories_to_list = [self.commands.hiera_dir.encode()]
-        self._remaining_bytes = self.limits.node_bytes
+        self._snapshot = SnapshotBuilder(self.node_id, self.limits)
 
     def build_first_command(self) -> str:
         """Return the command that starts the read."""
@@ -101,12 +99,6 @@ class RemoteNodeReader:
     def _build_read_error(self, reason: str) -> NodeError:
         return NodeError(f"cannot read the settings files: {reason}", hint="run the command again", node=self.node_id)
 
-    def _record_error(self, path: str, error: NodeFileError) -> None:
-        escaped_path = escape_name(path)
-        error.node, error.file = self.node_id, escaped_path
-        self._errors[escaped_path] = error.detach()
-        self._files.pop(path, None)
-
     def _record_listing(self, listing: FileListing) -> NextStep:
         """Record the files of a complete listing, and queue its symlinked directories for another command."""
         hiera_dir = self.commands.hiera_dir.encode()
@@ -129,7 +121,7 @@ class RemoteNodeReader:
                 try:
                     self._record_or_queue_file(relative_path, path, listing)
                 except NodeFileError as error:
-                    self._record_error(relative_path, error)
+                    self._snapshot.record_error(relative_path, error)
             elif self._check_directory_entry(relative_path, path, listing):
                 self._followed_links.add(path)
                 self._links_to_follow.append(path)
@@ -160,7 +152,7 @@ class RemoteNodeReader:
         is_new_link = path in listing.targets and path not in self._followed_links
         reason = self._get_unlistable_reason(relative_path, path, listing, is_new_link=is_new_link)
         if reason is not None:
-            self._record_error(relative_path + "/", NodeFileError(reason))
+            self._snapshot.record_error(relative_path + "/", NodeFileError(reason))
         return is_new_link and reason is None
 
     def _get_unlistable_reason(
@@ -205,9 +197,7 @@ class RemoteNodeReader:
             raise NodeFileError("the path is not a regular file")
         if not target or not is_printable_name(target):
             raise NodeFileError("the path resolves to a file whose name is not printable UTF-8")
-        if state.size > self._remaining_bytes:
-            raise node_files.build_node_too_large_error(self.limits.node_bytes)
-        self._remaining_bytes -= state.size
+        self._snapshot.reserve(state.size)
         self._targets_by_path[relative_path] = target
         content = self._find_content(path, listing)
         if content is None:
@@ -235,7 +225,7 @@ class RemoteNodeReader:
 
     def _add_file(self, relative_path: str, state: FileState, content: bytes, digest: str) -> None:
         target = self._targets_by_path[relative_path]
-        self._files[relative_path] = NodeFile(relative_path, target, content, digest, state.modified_at)
+        self._snapshot.files[relative_path] = NodeFile(relative_path, target, content, digest, state.modified_at)
 
     def _record_chunks(self, chunks: list[FileChunk], stdout: bytes) -> NextStep:
         """Add the received chunks to their downloads, record the finished files, and return the next step."""
@@ -249,13 +239,13 @@ class RemoteNodeReader:
             if download.content is not None and download.state is not None:
                 self._add_file(relative_path, download.state, download.content, download.digest)
             else:
-                self._record_error(relative_path, download.error or NodeFileError("the file no longer exists"))
+                self._snapshot.record_error(relative_path, download.error or NodeFileError("the file no longer exists"))
         return self._request_chunks_or_build_snapshot()
 
     def _request_chunks_or_build_snapshot(self) -> NextStep:
         if self._request_count >= self.limits.requests:
             for relative_path in [*self._downloads]:
-                self._record_error(
+                self._snapshot.record_error(
                     relative_path,
                     NodeFileError(
                         "the file was not read, because the limit of"
@@ -266,10 +256,7 @@ class RemoteNodeReader:
         if self._downloads:
             self._requested_chunks = plan_next_chunks(self._downloads.values())
             return self.commands.build_chunks_command(self._requested_chunks)
-        for path, error in node_files.find_duplicate_paths(self._files).items():
-            self._record_error(path, error)
-        files, errors = dict(sorted(self._files.items())), dict(sorted(self._errors.items()))
-        return NodeSnapshot(self.node_id, files, errors, hiera_yaml=self._hiera_yaml, option_types=self._option_types)
+        return self._snapshot.build(self._hiera_yaml, self._option_types)
 
 
 def _iter_parents(path: bytes) -> Iterator[bytes]:
