@@ -21,7 +21,7 @@ NODE_WITH_COPY = NodeData(NODE, tuple(VALUES), VALUES, ledger=Ledger(plugin_copi
 
 def build_document(data_source: str, values: dict[str, Any], **overridden: OverriddenKey) -> NodeValues:
     source = SourceDocument(data_source, f"{data_source}.yaml", None, None, Record("", (), overridden))
-    return NodeValues(source, values, "")
+    return NodeValues(source, values)
 
 
 @pytest.mark.parametrize(

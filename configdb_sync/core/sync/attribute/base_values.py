@@ -5,6 +5,7 @@ This module performs no I/O.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from configdb_sync.basics.common.blocks import hash_block
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, combine_digests
@@ -124,7 +125,6 @@ class NodeValues:
 
     source: SourceDocument
     values: Mapping[str, Json] = field(repr=False)
-    digest: str
     unknown_leaves: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
     edited_leaves: Sequence[OverriddenLeaf] = field(default=(), repr=False)
     taken_over_leaves: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
@@ -133,6 +133,11 @@ class NodeValues:
     values_before_edits: Mapping[KeyPath, JsonOrAbsent] = field(default_factory=dict, repr=False)
     awaits_regeneration: bool = False
     origins: Sequence[Origin] = field(default=(), compare=False)
+
+    @cached_property
+    def digest(self) -> str:
+        """The digest of ``values``."""
+        return compute_values_digest(self.values, self.source.document)
 
     @property
     def values_in_file(self) -> Mapping[str, Json]:
@@ -168,7 +173,7 @@ def derive_node_values(
     """
     file, record, evidence = source.document, source.record, source.evidence
     if file is None:
-        return NodeValues(source, {}, combine_digests(()))
+        return NodeValues(source, {})
     overridden = {} if record is None else record.overridden
     leaves = _AttributedLeaves()
     for key, state in overridden.items():
@@ -184,13 +189,12 @@ def derive_node_values(
                 leaves.add(leaf, origin, evidence, accept, was_unknown=was_unknown)
     if not leaves.base_values:
         # Do not copy the mapping: ``_has_nothing_to_merge`` compares it with ``file.values`` by identity.
-        return NodeValues(source, file.values, file.digest)
+        return NodeValues(source, file.values)
     base_blocks = {key: state.node_value for key, state in overridden.items()}
     values = replace_leaves(file.values, leaves.base_values, base_blocks)
     return NodeValues(
         source,
         values,
-        compute_values_digest(values, file),
         unknown_leaves=leaves.unknown,
         edited_leaves=leaves.edited,
         taken_over_leaves=leaves.taken_over,
@@ -240,6 +244,8 @@ def _choose_node_value(leaf: OverriddenLeaf, origin: Origin, evidence: Evidence,
 
 def compute_values_digest(values: Document, file: HieraDocument | None) -> str:
     """Return the digest of ``values``, reusing the precomputed digests of any blocks shared with ``file``."""
+    if file is not None and values is file.values:
+        return file.digest
     file_digests = {} if file is None else file.key_digests
     file_values = {} if file is None else file.values
     return combine_digests(

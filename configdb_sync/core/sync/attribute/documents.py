@@ -14,7 +14,6 @@ from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.sync.attribute.base_values import (
     NodeValues,
     SourceDocument,
-    compute_values_digest,
     derive_node_values,
 )
 from configdb_sync.core.sync.attribute.evidence import collect_evidence
@@ -199,7 +198,7 @@ def _derive_nailgun_values(source: SourceDocument, remote: RemoteNode) -> tuple[
     overridden_keys = {key[0] for key, _, digest in synced_keys if digest != compute_digest(get_value(stored, key))}
     values = {key: value for key, value in file_values.items() if key not in overridden_keys}
     values |= {key: stored[key] for key in overridden_keys if key in stored}
-    node_values = NodeValues(source, values, compute_values_digest(values, source.document))
+    node_values = NodeValues(source, values)
     if all(is_json_equal(file_values.get(key), values.get(key)) for key in overridden_keys):
         return node_values, ()
     keys_text = ", ".join(sorted(overridden_keys))

@@ -29,7 +29,7 @@ from configdb_sync.basics.hiera.marker import replace_marker
 from configdb_sync.basics.hiera.writer import render_new_file
 from configdb_sync.core.inventory.keys import get_value, is_prefix, overlaps_any
 from configdb_sync.core.overrides.model.ledger import Ledger, compute_digest
-from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys
 from configdb_sync.core.sync.attribute.overridden_leaves import (
     OverriddenLeaf,
@@ -285,7 +285,7 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
     """
     file_values, marker = source.file_values, source.marker
     if options.accept is Accept.NODE:
-        return NodeValues(source, file_values, compute_values_digest(file_values, source.document))
+        return NodeValues(source, file_values)
     is_restore = options.ambiguity_winner is Accept.CONFIGDB
     leaves: dict[KeyPath, JsonOrAbsent] = {}
     lost_paths = list(marker.keys)
@@ -295,7 +295,7 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
         lost_paths = [path for path, value in leaves.items() if value is ABSENT]
     if not lost_paths:
         values = replace_leaves(file_values, leaves | dict.fromkeys(marker.added, ABSENT), file_values)
-        return NodeValues(source, values, compute_values_digest(values, source.document))
+        return NodeValues(source, values)
     keys = format_masked_keys(lost_paths, masker.with_secrets_in([file_values]))
     command = f"`configdb-sync sync --env {options.environment} --accept-node`"
     remedy = (

@@ -222,8 +222,7 @@ def _handle_new_edits(
     """Choose which new edits to upload, and save the values that they replace in ConfigDB."""
     if options.node_changes is ChangeHandling.UNDO:
         # There is no earlier version to restore, so leave the file and ConfigDB unchanged. The plan reports this.
-        digest = compute_values_digest(baseline.values, source.document)
-        return replace(node_values, values=baseline.values, digest=digest, kept_values=node_values.values)
+        return replace(node_values, values=baseline.values, kept_values=node_values.values)
 
     if options.node_changes is ChangeHandling.KEEP:
         node_values = _keep_changes(source, node_values, baseline.values, rules)
@@ -252,10 +251,8 @@ def _keep_changes(source: SourceDocument, node_values: NodeValues, stored: Docum
         # Upload a new file completely. After a partial upload, a restore would mistake the remaining keys for edits.
         return node_values
     values = replace_leaves(stored, {path: get_value(node_values.values, path) for path in paths}, stored)
-    digest = compute_values_digest(values, source.document)
-    if digest == node_values.digest:
-        return node_values
-    return replace(node_values, values=values, digest=digest, kept_values=node_values.values)
+    kept = replace(node_values, values=values, kept_values=node_values.values)
+    return node_values if kept.digest == node_values.digest else kept
 
 
 def _find_changes_that_rules_need(
@@ -299,11 +296,9 @@ def _discard_edits_of_equal_overrides(
     if not edited_leaves:
         return node_values
     values = replace_leaves(node_values.values, {leaf.path: leaf.node_value for leaf in edited_leaves}, stored)
-    digest = compute_values_digest(values, source.document)
     return replace(
         node_values,
         values=values,
-        digest=digest,
         edited_leaves=[*node_values.edited_leaves, *edited_leaves],
         origins=[*node_values.origins, *(Origin.PERSON for _ in edited_leaves)],
     )
@@ -378,7 +373,6 @@ def _undo_edits(
     file_values = replace_leaves(values, edits, values)
     uploaded = replace_leaves(file_values, {path: get_value(stored, path) for path in secret_paths}, file_values)
     kept_values = None if is_json_equal(uploaded, file_values) else file_values
-    digest = compute_values_digest(uploaded, source.document)
     notes = []
     if secret_paths:
         keys = format_masked_keys(secret_paths, masker)
@@ -390,8 +384,8 @@ def _undo_edits(
     remaining_edits = {
         path: value for path, value in _find_earlier_values(original, uploaded).items() if path in secret_paths
     }
-    restored = replace(node_values, values=uploaded, digest=digest, kept_values=kept_values)
-    return replace(restored, values_before_edits=remaining_edits), tuple(notes)
+    restored = replace(node_values, values=uploaded, kept_values=kept_values, values_before_edits=remaining_edits)
+    return restored, tuple(notes)
 
 
 def describe_lost_symbols(path: str, earlier_values: Leaves, values: Document, masker: Masker) -> Iterator[str]:

@@ -33,7 +33,7 @@ from configdb_sync.core.overrides.options.service_options import PRESENT, is_ens
 from configdb_sync.core.overrides.render.derived_values import GLOBALS, predict_forwarded_values
 from configdb_sync.core.overrides.render.node_data import Documents
 from configdb_sync.core.overrides.render.rendering import Rendering
-from configdb_sync.core.sync.attribute.base_values import NodeValues, compute_values_digest
+from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_leaves, replace_leaves
 from configdb_sync.core.sync.options import Accept
 from configdb_sync.infrastructure.store.records import OverriddenKey
@@ -216,7 +216,5 @@ def _replace_base_value(
     data_source = node_values.source.data_source
     if _has_value(copy, {data_source: node_values.values}, data_source):
         values = replace_leaves(node_values.values, {copy.key: value}, kept_blocks)
-        node_values = replace(
-            node_values, values=values, digest=compute_values_digest(values, node_values.source.document)
-        )
+        node_values = replace(node_values, values=values)
     return node_values

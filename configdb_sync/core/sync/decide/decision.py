@@ -87,7 +87,7 @@ def decide_document(
     >>> from configdb_sync.basics.hiera.documents import HieraReader
     >>> file = HieraReader().read(b"debug: false")
     >>> source = SourceDocument("astute", "astute.yaml", None, file)
-    >>> decision = decide_document(NodeValues(source, file.values, file.digest), [], {"debug": True})
+    >>> decision = decide_document(NodeValues(source, file.values), [], {"debug": True})
     >>> decision.file_action.name, decision.target, decision.marker.keys
     ('REPLACE', {'debug': True}, (('debug',),))
     >>> decision.node_values.values["debug"]

@@ -146,7 +146,6 @@ def _withhold_shrunken_upload(
     withheld_values = replace(
         node_values,
         values=values,
-        digest=before,
         kept_values=file_values,
         is_changed_on_node=False,
         values_before_edits=edits,
