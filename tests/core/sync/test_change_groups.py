@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 from configdb_sync.core.overrides.model.rules import Provenance, Scope
 from configdb_sync.core.sync.diff import LeafChange
-from configdb_sync.core.sync.report.summary import ChangeGroup
+from configdb_sync.core.sync.report.plan_lines import ChangeGroup
 
 
 def test_nodes_that_each_have_the_same_rule_share_a_line():

@@ -10,23 +10,22 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.wording import append_node_ids, format_count, format_names, format_problems, list_first
-from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.plan_lines import (
+    MAX_CHANGES,
     collect_notes,
+    describe_document_change,
     find_shared_notes,
     format_leaf_change,
     format_new_data_sources,
-    format_upload_size,
     format_warnings,
+    group_changes,
 )
-from configdb_sync.core.sync.report.summary import WRITE_ACTIONS, group_changes
 from configdb_sync.core.sync.report.text import summarize_outcome
 from configdb_sync.errors import ConfigDBSyncError
 
 MAX_NODES = 50
-MAX_CHANGES = 20
 MAX_SECTION_LINES = 100
 
 
@@ -122,17 +121,9 @@ def _format_grouped_change(text: str, node_ids: Sequence[str]) -> str:
 
 
 def _render_document_change(change: DocumentChange) -> Iterator[str]:
-    if change.uploads_values:
-        yield f"- {format_code(change.data_source)}: upload {format_upload_size(change)}"
-        if not change.is_first_upload:
-            yield from _render_leaf_changes(change.value_changes)
-    if change.file_action is not FileAction.NONE:
-        yield f"- {format_code(change.path)}: {WRITE_ACTIONS[change.file_action]}"
-        yield from _render_leaf_changes(change.file_changes)
-
-
-def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
-    return list_first(changes, MAX_CHANGES, lambda change: format_code(format_leaf_change(change)), "  - ")
+    for subject, action, leaves in describe_document_change(change):
+        yield f"- {format_code(subject)}: {action}"
+        yield from list_first(leaves, MAX_CHANGES, lambda leaf: format_code(format_leaf_change(leaf)), "  - ")
 
 
 def _render_footer(problems: Sequence[ConfigDBSyncError], unsafe_digest: str | None) -> Iterator[str]:

@@ -1,15 +1,20 @@
 """Format a plan's changes, notes and warnings. The text and Markdown renderers share these functions."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from configdb_sync.basics.common.wording import format_count, group_by_line, sanitize_line
 from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.options.service_options import describe_ensure_change
 from configdb_sync.core.overrides.report.warnings import OverrideWarning
 from configdb_sync.core.sync.diff import LeafChange
-from configdb_sync.core.sync.plan import DocumentChange, NodePlan
+from configdb_sync.core.sync.plan import DocumentChange, FileAction, NodePlan
 
+RENDER_ACTION = "update the overrides in ConfigDB"
+WRITE_ACTIONS = {FileAction.REPLACE: "write", FileAction.CREATE: "create", FileAction.REMOVE: "remove"}
+MAX_CHANGES = 20
+"""The number of changed keys to list for one document."""
 _MAX_PROVENANCE_LENGTH = 200
 
 
@@ -27,12 +32,18 @@ def format_leaf_change(change: LeafChange, node_id: str | None = None) -> str:
     return line
 
 
-def format_upload_size(change: DocumentChange) -> str:
-    """Return ``3 changes``, ``3 changes from the node``, or ``120 keys (first upload)``."""
+def describe_document_change(
+    change: DocumentChange, upload_verb: str = "upload", write_verbs: Mapping[FileAction, str] = WRITE_ACTIONS
+) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
+    """Yield the subject (data source or file), the action and the keys to list, for an upload and for a write."""
     count = len(change.value_changes)
-    if change.is_first_upload:
-        return f"{format_count(count, 'key')} (first upload)"
-    return f"{format_count(count, 'change')}{' from the node' if change.node_changes else ''}"
+    if change.uploads_values and change.is_first_upload:
+        yield change.data_source, f"{upload_verb} {format_count(count, 'key')} (first upload)", ()
+    elif change.uploads_values:
+        origin = " from the node" if change.node_changes else ""
+        yield change.data_source, f"{upload_verb} {format_count(count, 'change')}{origin}", change.value_changes
+    if change.file_action is not FileAction.NONE:
+        yield change.path, write_verbs[change.file_action], change.file_changes
 
 
 def format_new_data_sources(
@@ -81,3 +92,59 @@ def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[Ov
     """
     node_warnings = group_by_line((plan.node, warning.message) for plan in plans for warning in plan.warnings)
     return [*node_warnings, *(warning.message for warning in environment_warnings)]
+
+
+@dataclass
+class ChangeGroup:
+    """One action on one data source or file, with the IDs of the nodes that it applies to.
+
+    ``changes`` maps the text of each change to the IDs of the nodes that have it.
+    """
+
+    name: str
+    action: str
+    nodes: list[str] = field(default_factory=list)
+    changes: dict[str, list[str]] = field(default_factory=dict)
+
+    def add(self, node_id: str, changes: Iterable[LeafChange]) -> None:
+        """Add a node with its changes."""
+        self.nodes.append(node_id)
+        for text in dict.fromkeys(format_leaf_change(change, node_id) for change in changes):
+            self.changes.setdefault(text, []).append(node_id)
+
+    @property
+    def ranked_changes(self) -> list[tuple[str, list[str]]]:
+        """The ``(change, node IDs)`` pairs, with the most common change first.
+
+        The ID list is empty if the change applies to every node in the group.
+        """
+        changes = sorted(self.changes.items(), key=lambda change: -len(change[1]))
+        return [(text, [] if len(node_ids) == len(self.nodes) else node_ids) for text, node_ids in changes]
+
+
+def group_changes(
+    plans: Iterable[NodePlan], upload_verb: str = "upload", write_verbs: Mapping[FileAction, str] = WRITE_ACTIONS
+) -> list[ChangeGroup]:
+    """Group the nodes' changes by document and action, in order of first appearance."""
+    groups: dict[tuple[str, str], ChangeGroup] = {}
+    for plan in plans:
+        for document in plan.changes:
+            for subject, action, changes in _list_actions(document, upload_verb, write_verbs):
+                name = subject.replace(plan.fqdn, "%{fqdn}") if plan.fqdn else subject
+                groups.setdefault((name, action), ChangeGroup(name, action)).add(plan.node, changes)
+    return list(groups.values())
+
+
+def _list_actions(
+    document: DocumentChange, upload_verb: str, write_verbs: Mapping[FileAction, str]
+) -> Iterator[tuple[str, str, Sequence[LeafChange]]]:
+    """Yield the subject (data source or file), the action's label and the changed keys of each planned action."""
+    if document.is_first_upload:
+        yield document.data_source, "first upload", ()
+    elif document.uploads_values:
+        action = f"{upload_verb} from the node" if document.node_changes else upload_verb
+        yield document.data_source, action, document.value_changes
+    if document.updates_overrides and document.file_action is FileAction.NONE:
+        yield document.data_source, RENDER_ACTION, ()
+    if document.file_action is not FileAction.NONE:
+        yield document.path, write_verbs[document.file_action], document.file_changes

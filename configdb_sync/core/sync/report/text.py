@@ -15,21 +15,23 @@ from configdb_sync.basics.common.wording import (
 )
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.plan import DocumentChange, EnvironmentChange, FileAction, NodePlan, Plan
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.plan_lines import (
+    MAX_CHANGES,
+    RENDER_ACTION,
+    WRITE_ACTIONS,
+    ChangeGroup,
     collect_notes,
+    describe_document_change,
     find_shared_notes,
     format_leaf_change,
     format_new_data_sources,
-    format_upload_size,
     format_warnings,
+    group_changes,
 )
-from configdb_sync.core.sync.report.summary import RENDER_ACTION, WRITE_ACTIONS, ChangeGroup, group_changes
 from configdb_sync.errors import ConfigDBSyncError
 
-MAX_CHANGES = 20
 MAX_SECTION_LINES = 20
 _MAX_UNGROUPED_NODES = 3
 _COMPLETED_WRITE_ACTIONS = {FileAction.REPLACE: "wrote", FileAction.CREATE: "created", FileAction.REMOVE: "removed"}
@@ -206,20 +208,11 @@ def _format_node_heading(plan: NodePlan) -> str:
 def _render_document_change(
     change: DocumentChange, upload_verb: str, write_verbs: Mapping[FileAction, str]
 ) -> Iterator[str]:
-    name = sanitize_line(change.data_source)
-    if change.uploads_values:
-        yield f"  {name}: {upload_verb} {format_upload_size(change)}"
-        if not change.is_first_upload:
-            yield from _render_leaf_changes(change.value_changes)
-    if change.file_action is not FileAction.NONE:
-        yield f"  {sanitize_line(change.path)}: {write_verbs[change.file_action]}"
-        yield from _render_leaf_changes(change.file_changes)
-    elif change.updates_overrides:
-        yield f"  {name}: {RENDER_ACTION}"
-
-
-def _render_leaf_changes(changes: Sequence[LeafChange]) -> Iterator[str]:
-    return list_first(changes, MAX_CHANGES, format_leaf_change, "    ")
+    for subject, action, leaves in describe_document_change(change, upload_verb, write_verbs):
+        yield f"  {sanitize_line(subject)}: {action}"
+        yield from list_first(leaves, MAX_CHANGES, format_leaf_change, "    ")
+    if change.updates_overrides and change.file_action is FileAction.NONE:
+        yield f"  {sanitize_line(change.data_source)}: {RENDER_ACTION}"
 
 
 def _render_change_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:
