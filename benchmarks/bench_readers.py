@@ -17,7 +17,7 @@ from benchmarks.measurement import Measurement, main, require
 from benchmarks.processes import time_call
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.session import Session, open_session
-from configdb_sync.core.readers.cache import read_cache
+from configdb_sync.core.readers.loading import read_cache
 from configdb_sync.core.readers.model import LookupType
 from tests.support import fixtures
 from tests.support.manifests import write_modules
