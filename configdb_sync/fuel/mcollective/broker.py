@@ -312,9 +312,9 @@ class BrokerPool:
             error_type = (
                 IncompatibleBrokerError if isinstance(failure, IncompatibleBrokerError) else BrokerUnreachableError
             )
-            raise error_type(_append_hold_count(failure.message, attempts), hint=failure.hint, phase=failure.phase)
+            raise error_type(_append_attempt_count(failure.message, attempts), hint=failure.hint, phase=failure.phase)
         raise BrokerUnreachableError(
-            _append_hold_count(
+            _append_attempt_count(
                 "; ".join(str(replace(failure, hint=None)) for failure in errors_by_host.values()), attempts
             ),
             hint=_UNREACHABLE_HINT,
@@ -322,7 +322,7 @@ class BrokerPool:
         )
 
 
-def _append_hold_count(message: str, attempts: int) -> str:
+def _append_attempt_count(message: str, attempts: int) -> str:
     return f"{message} (tried {attempts} times)" if attempts > 1 else message
 
 

@@ -108,22 +108,7 @@ def _wait_until_ready(sock: socket.socket, event: int, timeout: float) -> bool:
     return bool(poll.poll(max(0.0, timeout) * 1000))
 
 
-def _receive_nonblocking(sock: socket.socket) -> bytes | None:
-    """Return the available bytes, ``b""`` at EOF, or None if the read would block. Raises ``OSError``."""
-    try:
-        return sock.recv(CHUNK_BYTES)
-    except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
-        return None
-
-
-def _send_nonblocking(sock: socket.socket, content: memoryview) -> int:
-    """Send as much as possible without blocking and return the number of bytes sent. Raises ``OSError``."""
-    try:
-        return sock.send(content[:CHUNK_BYTES])
-    except BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError:
-        return 0
-
-
+_WOULD_BLOCK_ERRORS = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _MAX_READS_PER_POLL = 16
 _MAX_INBOX_BYTES = 32 << 20
 
@@ -215,7 +200,9 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         while unsent:
             sock = self._require_socket()
             try:
-                sent_bytes = _send_nonblocking(sock, unsent)
+                sent_bytes = sock.send(unsent[:CHUNK_BYTES])
+            except _WOULD_BLOCK_ERRORS:
+                sent_bytes = 0
             except OSError as error:
                 # Read the broker's ERROR frame, if any, because it explains the failure.
                 with suppress(BrokerLostError):
@@ -246,12 +233,12 @@ class PollingTransport(BaseTransport):  # type: ignore[misc]
         self._has_unread_data = True
         for _ in range(_MAX_READS_PER_POLL):
             try:
-                chunk = _receive_nonblocking(sock)
-            except OSError as error:
-                raise self._close_and_build_error(_format_socket_error(error)) from error
-            if chunk is None:
+                chunk = sock.recv(CHUNK_BYTES)
+            except _WOULD_BLOCK_ERRORS:
                 self._has_unread_data = False
                 return
+            except OSError as error:
+                raise self._close_and_build_error(_format_socket_error(error)) from error
             if not chunk:
                 raise self._close_and_build_error("the broker closed the connection")
             self.last_received_at = self._clock()
