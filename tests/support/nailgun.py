@@ -30,7 +30,6 @@ from werkzeug.wrappers import Request, Response
 from configdb_sync.basics.common.urls import strip_cache_buster
 from configdb_sync.fuel.nailgun import connect
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nailgun.connection import NailgunConnection
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
 from tests.support.fixtures import YAML_LOADER, require_data
@@ -551,9 +550,7 @@ def serve_in_process(nailgun: Nailgun) -> Iterator[str]:
         if url != nailgun.url or not has_credentials or os.getpid() != process_id:
             return connect_over_http(url, policy=policy, **options)
         return NailgunClient(
-            NailgunConnection(
-                url, lambda _: _SizeLimitedTransport(nailgun), lambda _: FixedToken(EXISTING_TOKEN), policy
-            )
+            url, lambda _: _SizeLimitedTransport(nailgun), lambda _: FixedToken(EXISTING_TOKEN), policy
         )
 
     with serve_with_login(nailgun) as url, mock.patch.object(connect, "connect", connect_directly):

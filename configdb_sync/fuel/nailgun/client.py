@@ -10,6 +10,7 @@ Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, an e
 import dataclasses
 import json
 from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import cached_property
 from itertools import batched
 from urllib.parse import urlencode
 
@@ -27,14 +28,7 @@ from configdb_sync.errors import (
 )
 from configdb_sync.fuel.nailgun import model, transactions
 from configdb_sync.fuel.nailgun.connection import ADDRESS_HINT, NailgunConnection
-from configdb_sync.fuel.nailgun.model import (
-    Cluster,
-    DeploymentData,
-    NailgunNode,
-    NailgunVersion,
-    PluginLink,
-    PluginSettings,
-)
+from configdb_sync.fuel.nailgun.model import Cluster, DeploymentData, NailgunNode, PluginLink, PluginSettings
 from configdb_sync.fuel.nailgun.transactions import TaskDefinition, TaskRun, Transaction
 from configdb_sync.infrastructure.http import json_bodies
 from configdb_sync.infrastructure.http.session import ApiCall
@@ -56,41 +50,17 @@ _MAX_TASK_FILTER_LENGTH = 3000
 """The maximum length of the task filter in a URL. The master's web server rejects request lines over 8 KiB."""
 
 
-class NailgunClient:
-    """A thread-safe client for one Nailgun server."""
+class NailgunClient(NailgunConnection):
+    """A thread-safe client for one Nailgun server. It adds the API's resources to the connection."""
 
-    def __init__(self, connection: NailgunConnection) -> None:
-        self.connection = connection
-        self._custom_data_by_env: dict[int, DeploymentData] = {}
-
-    def __enter__(self) -> NailgunClient:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
-
-    def close(self) -> None:
-        """Close the pooled connections."""
-        self.connection.close()
-
-    @property
-    def url(self) -> str:
-        """Nailgun's base URL as configured. It contains no credentials."""
-        return self.connection.url
-
-    @property
-    def resolved_url(self) -> str:
-        """The base URL that requests go to: ``url``, or the HTTPS URL it redirects to. Connects if necessary."""
-        return self.connection.resolved_url
-
-    def get_version(self) -> NailgunVersion:
-        """Return Nailgun's version."""
-        return self.connection.get_version()
+    @cached_property
+    def _custom_data_by_env(self) -> dict[int, DeploymentData]:
+        return {}
 
     def get_cluster(self, env: int) -> Cluster:
         """Return an environment. Raises ``EnvironmentMismatchError`` if it does not exist."""
         path = f"/api/clusters/{env}"
-        cluster = self.connection.get(path, model.parse_cluster)
+        cluster = self.get(path, model.parse_cluster)
         if cluster is None:
             raise EnvironmentMismatchError(
                 f"Nailgun {self.url} has no environment {env}",
@@ -104,7 +74,7 @@ class NailgunClient:
 
     def list_cluster_ids(self) -> list[int]:
         """Return the IDs of all environments."""
-        return self.connection.get_required("/api/clusters", model.parse_cluster_ids)
+        return self.get_required("/api/clusters", model.parse_cluster_ids)
 
     def is_cluster_deleted(self, env: int) -> bool:
         """Return whether Nailgun confirms that the environment does not exist.
@@ -113,7 +83,7 @@ class NailgunClient:
         proxy.
         """
         path = f"/api/clusters/{env}"
-        response = self.connection.send(ApiCall("GET", path, idempotent=True, accept=frozenset({404})))
+        response = self.send(ApiCall("GET", path, idempotent=True, accept=frozenset({404})))
         if response.status == 404 and json_bodies.extract_error_message(response) != "Cluster not found":
             raise NailgunResponseError(f"GET {self.url}{path} returned 404", hint=ADDRESS_HINT)
         return response.status == 404
@@ -123,7 +93,7 @@ class NailgunClient:
 
         Raises ``EnvironmentMismatchError`` if the environment does not exist.
         """
-        nodes = self.connection.get(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))
+        nodes = self.get(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))
         if nodes is None:
             # Do not treat a 404 as an empty list, because the caller could then delete the data of every node.
             raise NailgunResponseError(f"GET {self.url}/api/nodes returned HTTP 404", hint=ADDRESS_HINT)
@@ -137,7 +107,7 @@ class NailgunClient:
 
         The result is empty in Fuel 9.0, which does not have tags.
         """
-        return self.connection.get(f"/api/clusters/{env}/roles", model.parse_role_tags) or {}
+        return self.get(f"/api/clusters/{env}/roles", model.parse_role_tags) or {}
 
     def confirm_node_list(self, env: int, node_ids: Collection[str]) -> None:
         """Verify with a second, independent request that ``node_ids`` includes all of an environment's nodes.
@@ -148,7 +118,7 @@ class NailgunClient:
         Raises:
             NailgunResponseError: The second request returned additional nodes, or a 404.
         """
-        listed_ids = self.connection.get_required("/api/nodes", lambda body: model.parse_node_ids(body, env))
+        listed_ids = self.get_required("/api/nodes", lambda body: model.parse_node_ids(body, env))
         if other_ids := sorted(listed_ids.difference(node_ids)):
             raise NailgunResponseError(
                 f"Nailgun returned two different node lists for environment {env}: only the second includes"
@@ -173,16 +143,14 @@ class NailgunClient:
 
         The result is empty if the node no longer exists.
         """
-        return self.connection.get(f"/api/nodes/{node_id}/attributes", model.parse_node_secret_fields) or frozenset()
+        return self.get(f"/api/nodes/{node_id}/attributes", model.parse_node_secret_fields) or frozenset()
 
     def get_interface_secret_fields(self, node_id: str) -> frozenset[tuple[str, ...]]:
         """Return the keys of the secret attributes that plugins add to a node's NICs and bonds."""
-        nic_fields = self.connection.get(f"/api/nodes/{node_id}/interfaces", model.parse_interface_secret_fields)
+        nic_fields = self.get(f"/api/nodes/{node_id}/interfaces", model.parse_interface_secret_fields)
         # Also read the bond defaults, because other nodes may have bonds even if this node does not. Fuel 9.0 responds
         # to this request with 404.
-        bond_fields = self.connection.get(
-            f"/api/nodes/{node_id}/bonds/attributes/defaults", model.parse_bond_secret_fields
-        )
+        bond_fields = self.get(f"/api/nodes/{node_id}/bonds/attributes/defaults", model.parse_bond_secret_fields)
         return frozenset().union(nic_fields or (), bond_fields or ())
 
     def get_deployment_data(self, env: int, node_ids: Sequence[str]) -> dict[str, Mapping[str, Json]]:
@@ -209,9 +177,7 @@ class NailgunClient:
 
     def get_release_version(self, env: int) -> str:
         """Return the version of an environment's release, such as ``mitaka-9.0``. It is safe to use in a file name."""
-        return self.connection.get_required(
-            f"/api/releases/{self.get_cluster(env).release_id}", model.parse_release_version
-        )
+        return self.get_required(f"/api/releases/{self.get_cluster(env).release_id}", model.parse_release_version)
 
     def get_deployment_tasks(self, env: int) -> tuple[TaskDefinition, ...]:
         """Return the tasks of an environment's default graph, including those of enabled plugins."""
@@ -235,11 +201,11 @@ class NailgunClient:
 
     def _list_transactions(self, resource: str, env: int) -> tuple[Transaction, ...]:
         path = f"/api/{resource}?cluster_id={env}"
-        return self.connection.get_required(path, lambda body: transactions.parse_transactions(body, env))
+        return self.get_required(path, lambda body: transactions.parse_transactions(body, env))
 
     def get_transaction(self, transaction_id: int) -> Transaction | None:
         """Return a transaction, or None if it does not exist."""
-        transaction = self.connection.get(f"/api/transactions/{transaction_id}", transactions.parse_transaction)
+        transaction = self.get(f"/api/transactions/{transaction_id}", transactions.parse_transaction)
         return transaction and self._end_if_deleted(transaction)
 
     def delete_transaction(self, transaction_id: int) -> None:
@@ -252,7 +218,7 @@ class NailgunClient:
         This method does nothing if the transaction does not exist.
         """
         path = f"/api/transactions/{transaction_id}"
-        self.connection.send(ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))
+        self.send(ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))
 
     def _end_if_deleted(self, transaction: Transaction) -> Transaction:
         """Return the transaction, marked as failed if an operator deleted it while it was running.
@@ -261,12 +227,10 @@ class NailgunClient:
         """
         if not transaction.is_running:
             return transaction
-        if self.connection.get(f"/api/tasks/{transaction.id}", transactions.parse_transaction) is not None:
+        if self.get(f"/api/tasks/{transaction.id}", transactions.parse_transaction) is not None:
             return transaction
         # /api/tasks also hides a transaction that has just finished if the next one has started, so check again.
-        latest = (
-            self.connection.get(f"/api/transactions/{transaction.id}", transactions.parse_transaction) or transaction
-        )
+        latest = self.get(f"/api/transactions/{transaction.id}", transactions.parse_transaction) or transaction
         if not latest.is_running:
             return latest
         return dataclasses.replace(latest, status="error", message="The transaction was deleted while it was running.")
@@ -298,7 +262,7 @@ class NailgunClient:
         for batch in batched(node_ids, _HISTORY_BATCH_SIZE, strict=False):
             batch_query = urlencode({"nodes": ",".join(batch), **query}, safe=",")
             path = f"/api/transactions/{owner.id}/deployment_history?{batch_query}"
-            batch_runs = self.connection.get(path, transactions.parse_task_runs) or ()
+            batch_runs = self.get(path, transactions.parse_task_runs) or ()
             runs += [run for run in batch_runs if run.node in batch and (tasks is None or run.task in tasks)]
         return tuple(runs)
 
@@ -357,9 +321,9 @@ class NailgunClient:
         path = f"/api/clusters/{env}/{resource}/?{query}"
         call = ApiCall("PUT", path, json.dumps(body).encode(), accept=_CLIENT_ERROR_STATUSES)
         try:
-            response = self.connection.send(call)
+            response = self.send(call)
             if response.status not in _CLIENT_ERROR_STATUSES:
-                return self.connection.parse_response(call, response, transactions.parse_transaction)
+                return self.parse_response(call, response, transactions.parse_transaction)
         except NailgunError as error:
             raise RunOutcomeUnknownError(
                 f"the tasks may or may not have started: {error.message}",
@@ -374,7 +338,7 @@ class NailgunClient:
 
     def list_links(self, env: int) -> tuple[PluginLink, ...]:
         """Return all links on an environment's dashboard. The result is empty if Nailgun responds with 404."""
-        return self.connection.get(f"/api/clusters/{env}/plugin_links", model.parse_links) or ()
+        return self.get(f"/api/clusters/{env}/plugin_links", model.parse_links) or ()
 
     def put_link(self, env: int, link: PluginLink) -> None:
         """Create a dashboard link, or update it if ``link.id`` is set.
@@ -390,10 +354,10 @@ class NailgunClient:
         if link.id is None:
             # Check first, because Nailgun responds with a server error if the environment does not exist.
             self.get_cluster(env)
-            self.connection.send(ApiCall("POST", path, content, accept=frozenset({409})))
+            self.send(ApiCall("POST", path, content, accept=frozenset({409})))
             return
         call = ApiCall("PUT", f"{path}/{link.id}", content, idempotent=True, accept=frozenset({404, 409}))
-        status = self.connection.send(call).status
+        status = self.send(call).status
         if status == 404:
             self.get_cluster(env)  # raises if the environment does not exist
         elif status == 409:
@@ -403,7 +367,7 @@ class NailgunClient:
     def delete_link(self, env: int, link_id: int) -> None:
         """Delete a dashboard link. Does nothing if it does not exist."""
         path = f"/api/clusters/{env}/plugin_links/{link_id}"
-        self.connection.send(ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))
+        self.send(ApiCall("DELETE", path, idempotent=True, accept=frozenset({404})))
 
     def notify(self, env: int, message: str) -> int:
         """Create a warning notification for an environment in the Fuel UI and return its ID."""
@@ -411,18 +375,18 @@ class NailgunClient:
         self.get_cluster(env)
         content = json_bodies.encode({"topic": "warning", "message": message, "cluster_id": env})
         call = ApiCall("POST", "/api/notifications", content)
-        return self.connection.parse_response(call, self.connection.send(call), model.parse_notification_id)
+        return self.parse_response(call, self.send(call), model.parse_notification_id)
 
     def mark_as_read(self, notification_id: int) -> None:
         """Mark a notification as read. Does nothing if it does not exist."""
         body = json_bodies.encode({"status": "read"})
         path = f"/api/notifications/{notification_id}"
-        self.connection.send(ApiCall("PUT", path, body, idempotent=True, accept=frozenset({404})))
+        self.send(ApiCall("PUT", path, body, idempotent=True, accept=frozenset({404})))
 
     def get_cluster_resource[T](self, env: int, resource: str, parse: Callable[[Json], T]) -> T:
         """GET and parse an environment's subresource. Raises an error if the environment or resource is missing."""
         path = f"/api/clusters/{env}/{resource}"
-        parsed_body = self.connection.get(path, parse)
+        parsed_body = self.get(path, parse)
         if parsed_body is None:
             self.get_cluster(env)  # raises if the environment does not exist
             raise NailgunResponseError(

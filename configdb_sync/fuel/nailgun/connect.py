@@ -9,7 +9,7 @@ from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.urls import get_host
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nailgun.connection import NAILGUN, NailgunConnection
+from configdb_sync.fuel.nailgun.connection import NAILGUN
 from configdb_sync.infrastructure.http.connections import HttpTransport
 from configdb_sync.infrastructure.http.session import RetryPolicy, Timing
 from configdb_sync.infrastructure.http.timeout_breaker import TimeoutBreaker
@@ -114,4 +114,4 @@ def connect(
             login_environ, default_ca=keystone_trust.file, ignore_hostname=keystone_trust.ignore_hostname, limits=limits
         )
 
-    return NailgunClient(NailgunConnection(url, create_transport, create_token_source, policy, timing))
+    return NailgunClient(url, create_transport, create_token_source, policy, timing)

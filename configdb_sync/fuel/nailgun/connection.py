@@ -4,6 +4,7 @@ import dataclasses
 import logging
 import threading
 from collections.abc import Callable
+from typing import Self
 from urllib.parse import urlsplit
 
 from configdb_sync.basics.common import urls
@@ -84,6 +85,12 @@ class NailgunConnection:
         self._lock = threading.Lock()
         self._session: ApiSession | None = None
         self._version: NailgunVersion | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
     def close(self) -> None:
         """Close the pooled connections."""

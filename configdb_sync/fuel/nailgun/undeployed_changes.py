@@ -45,9 +45,7 @@ class UndeployedChangeFinder:
         """Return whether the environment's settings have changed since they were last sent to any of the nodes."""
         current = self._client.get_cluster_resource(env, "attributes", model.digest_attribute_values)
         return any(
-            self._client.connection.get_required(
-                f"/api/transactions/{transaction.id}/settings", model.digest_attribute_values
-            )
+            self._client.get_required(f"/api/transactions/{transaction.id}/settings", model.digest_attribute_values)
             != current
             for transaction in self._find_last_uploads(env, node_ids)
         )
@@ -57,9 +55,7 @@ class UndeployedChangeFinder:
 
         Nailgun does not record network changes in the environment's ``changes`` field.
         """
-        deployed = self._client.connection.get(
-            f"/api/clusters/{env}/network_configuration/deployed", model.parse_network_settings
-        )
+        deployed = self._client.get(f"/api/clusters/{env}/network_configuration/deployed", model.parse_network_settings)
         return deployed is not None and deployed != self._client.get_cluster_resource(
             env, "network_configuration/neutron", model.parse_network_settings
         )
@@ -81,7 +77,7 @@ class UndeployedChangeFinder:
         for transaction in self._find_last_uploads(env, node_ids):
             if transaction.id not in self._common_data_by_transaction:
                 path = f"/api/transactions/{transaction.id}/deployment_info"
-                self._common_data_by_transaction[transaction.id] = self._client.connection.get_required(
+                self._common_data_by_transaction[transaction.id] = self._client.get_required(
                     path, model.parse_common_data
                 )
             deployed = self._common_data_by_transaction[transaction.id]
@@ -97,7 +93,7 @@ class UndeployedChangeFinder:
                     path = (
                         f"/api/transactions/{transaction.id}/deployment_history?tasks_names={','.join(_UPLOAD_TASKS)}"
                     )
-                    runs = self._client.connection.get(path, transactions.parse_task_runs) or ()
+                    runs = self._client.get(path, transactions.parse_task_runs) or ()
                     self._uploaded_ids_by_transaction[transaction.id] = {
                         run.node for run in runs if run.task in _UPLOAD_TASKS and run.status == TaskStatus.READY
                     }

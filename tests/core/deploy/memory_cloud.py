@@ -59,7 +59,6 @@ from configdb_sync.core.sync.plan import EnvironmentChange, NodePlan
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nailgun.connection import NailgunConnection
 from configdb_sync.fuel.nodes.option_facts import OptionInspector
 from configdb_sync.infrastructure.http.transport import InProcessTransport
 from configdb_sync.infrastructure.store.bootstrap import open_store
@@ -376,7 +375,7 @@ class MemoryCloud:
 def open_memory_cloud(directory: Path, role: str) -> Iterator[MemoryCloud]:
     """Yield a deployed cloud of Fuel 9.2 with three nodes of one role."""
     nailgun = create_nailgun("9.2", ENVIRONMENT_ID, dict.fromkeys((1, 2, 3), (role,))).disable_authentication()
-    client = NailgunClient(NailgunConnection("http://127.0.0.1", lambda _: InProcessTransport(nailgun), lambda _: None))
+    client = NailgunClient("http://127.0.0.1", lambda _: InProcessTransport(nailgun), lambda _: None)
     with client, closing(open_store(f"sqlite:///{directory}/state.db")) as database:
         yield MemoryCloud(nailgun, client, database)
     assert not nailgun.engine.action_errors

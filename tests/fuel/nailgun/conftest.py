@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nailgun.connection import NAILGUN, NailgunConnection
+from configdb_sync.fuel.nailgun.connection import NAILGUN
 from configdb_sync.infrastructure.http.connections import HttpTransport
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.http.tokens import TokenSource
@@ -52,15 +52,11 @@ def create_client() -> Iterator[ClientFactory]:
             limits: TransferLimits = TransferLimits(max_response_bytes=1 << 20),  # noqa: B008  # frozen
         ) -> NailgunClient:
             client = NailgunClient(
-                NailgunConnection(
-                    url,
-                    lambda base_url: HttpTransport(
-                        base_url, limits=limits, ca_file=ca_file, ca_option=NAILGUN.ca_option
-                    ),
-                    lambda _: tokens,
-                    RetryPolicy(attempts=2),
-                    fake_timing(),
-                )
+                url,
+                lambda base_url: HttpTransport(base_url, limits=limits, ca_file=ca_file, ca_option=NAILGUN.ca_option),
+                lambda _: tokens,
+                RetryPolicy(attempts=2),
+                fake_timing(),
             )
             return stack.enter_context(client)
 
