@@ -334,88 +334,71 @@ def dumps(value: RubyValue) -> bytes:
 
     Raises ``MarshalError`` for unsupported types, bool keys, invalid Unicode, and nesting deeper than ``MAX_DEPTH``.
     """
-    writer = _MarshalWriter()
-    writer.write_value(value, 0)
-    return VERSION + b"".join(writer.chunks)
+    return VERSION + _encode_value(value, {}, 0)
 
 
-class _MarshalWriter:
-    def __init__(self) -> None:
-        self.chunks: list[bytes] = []
-        self._symbols: dict[str, int] = {}
+def _encode_value(value: RubyValue, symbols: dict[str, int], depth: int) -> bytes:
+    """Encode a value. ``symbols`` numbers the symbols encoded so far, because a repeated symbol becomes a link."""
+    if depth > MAX_DEPTH:
+        raise MarshalError(f"nested more than {MAX_DEPTH} levels deep")
+    match value:
+        case None:
+            encoded = b"0"
+        case bool():
+            encoded = b"T" if value else b"F"
+        case int():
+            encoded = _encode_integer(value)
+        case str():
+            encoded = _encode_text(b'"', _encode_utf8(value), UTF_8, symbols)
+        case bytes():
+            encoded = _encode_text(b'"', value, None, symbols)
+        case String():
+            encoded = _encode_text(b'"', value.content, value.encoding, symbols)
+        case Symbol():
+            encoded = _encode_symbol(value.name, symbols)
+        case list() | tuple():
+            elements = (_encode_value(element, symbols, depth + 1) for element in value)
+            encoded = b"[" + _encode_long(len(value)) + b"".join(elements)
+        case Mapping():
+            encoded = _encode_hash(value, symbols, depth)
+        case _:
+            raise MarshalError(f"cannot serialize a value of type {type(value).__name__}")
+    return encoded
 
-    def write_value(self, value: RubyValue, depth: int) -> None:
-        if depth > MAX_DEPTH:
-            raise MarshalError(f"nested more than {MAX_DEPTH} levels deep")
-        match value:
-            case None:
-                self._write(b"0")
-            case bool():
-                self._write(b"T" if value else b"F")
-            case int():
-                self._write_integer(value)
-            case str():
-                self._write_string(String(_encode_utf8(value), UTF_8))
-            case bytes():
-                self._write_string(String(value))
-            case String():
-                self._write_string(value)
-            case Symbol():
-                self._write_symbol(value)
-            case list() | tuple():
-                self._write(b"[" + _encode_long(len(value)))
-                for element in value:
-                    self.write_value(element, depth + 1)
-            case Mapping():
-                self._write_hash(value, depth)
-            case _:
-                raise MarshalError(f"cannot serialize a value of type {type(value).__name__}")
 
-    def _write(self, chunk: bytes) -> None:
-        self.chunks.append(chunk)
+def _encode_hash(mapping: Mapping[RubyValue, RubyValue], symbols: dict[str, int], depth: int) -> bytes:
+    entries = []
+    for key, element in mapping.items():
+        if isinstance(key, bool) or not isinstance(key, (str, bytes, String, Symbol, int)):
+            raise MarshalError(f"cannot serialize a Hash key of type {type(key).__name__}")
+        entries += [_encode_value(key, symbols, depth + 1), _encode_value(element, symbols, depth + 1)]
+    return b"{" + _encode_long(len(mapping)) + b"".join(entries)
 
-    def _write_hash(self, mapping: Mapping[RubyValue, RubyValue], depth: int) -> None:
-        self._write(b"{" + _encode_long(len(mapping)))
-        for key, element in mapping.items():
-            if isinstance(key, bool) or not isinstance(key, (str, bytes, String, Symbol, int)):
-                raise MarshalError(f"cannot serialize a Hash key of type {type(key).__name__}")
-            self.write_value(key, depth + 1)
-            self.write_value(element, depth + 1)
 
-    def _write_integer(self, value: int) -> None:
-        if -_FIXNUM_LIMIT <= value < _FIXNUM_LIMIT:
-            self._write(b"i" + _encode_long(value))
-            return
-        word_count = (abs(value).bit_length() + 15) // 16
-        self._write(
-            (b"l-" if value < 0 else b"l+") + _encode_long(word_count) + abs(value).to_bytes(word_count * 2, "little")
-        )
+def _encode_integer(value: int) -> bytes:
+    if -_FIXNUM_LIMIT <= value < _FIXNUM_LIMIT:
+        return b"i" + _encode_long(value)
+    word_count = (abs(value).bit_length() + 15) // 16
+    return (b"l-" if value < 0 else b"l+") + _encode_long(word_count) + abs(value).to_bytes(word_count * 2, "little")
 
-    def _write_string(self, string: String) -> None:
-        if string.encoding is not None:
-            self._write(b"I")
-        self._write(b'"' + _prepend_length(string.content))
-        if string.encoding is not None:
-            self._write_encoding(string.encoding)
 
-    def _write_encoding(self, encoding: str) -> None:
-        self._write(_encode_long(1))
-        if encoding in {UTF_8, US_ASCII}:
-            self._write_symbol(Symbol("E"))
-            self._write(b"T" if encoding == UTF_8 else b"F")
-        else:
-            self._write_symbol(Symbol("encoding"))
-            self._write(b'"' + _prepend_length(_encode_utf8(encoding)))
+def _encode_symbol(name: str, symbols: dict[str, int]) -> bytes:
+    if name in symbols:
+        return b";" + _encode_long(symbols[name])
+    symbols[name] = len(symbols)
+    return _encode_text(b":", _encode_utf8(name), None if name.isascii() else UTF_8, symbols)
 
-    def _write_symbol(self, symbol: Symbol) -> None:
-        index = self._symbols.get(symbol.name)
-        if index is not None:
-            self._write(b";" + _encode_long(index))
-            return
-        self._symbols[symbol.name] = len(self._symbols)
-        self._write((b":" if symbol.name.isascii() else b"I:") + _prepend_length(_encode_utf8(symbol.name)))
-        if not symbol.name.isascii():
-            self._write_encoding(UTF_8)
+
+def _encode_text(type_code: bytes, content: bytes, encoding: str | None, symbols: dict[str, int]) -> bytes:
+    """Encode a String or a Symbol. Its encoding, if it has one, follows as its only instance variable."""
+    text = type_code + _prepend_length(content)
+    if encoding is None:
+        return text
+    if encoding in {UTF_8, US_ASCII}:
+        variable = _encode_symbol("E", symbols) + (b"T" if encoding == UTF_8 else b"F")
+    else:
+        variable = _encode_symbol("encoding", symbols) + b'"' + _prepend_length(_encode_utf8(encoding))
+    return b"I" + text + _encode_long(1) + variable
 
 
 def _encode_utf8(text: str) -> bytes:
