@@ -6,7 +6,7 @@ from typing import Any
 
 from configdb_sync.fuel.mcollective import envelope
 from configdb_sync.fuel.mcollective.envelope import Signer
-from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
+from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome
 from tests.support.rpc import SequentialRpc
 from tests.support.simulator.nodes import SimulatedNodes
 
@@ -24,10 +24,7 @@ class DirectRpc(SequentialRpc):
         body = envelope.build_rpc_request(agent, action, SIGNER.caller, data)
         raw = envelope.build_request(SIGNER, body=body, agent=agent, request_id="1" * 32, now=NOW)
         for message in self.nodes.handle_request(raw, identity, NOW):
-            reply = envelope.parse_rpc_reply(envelope.parse_reply(message.body, SIGNER).body)
-            if reply.code == 0:
-                return Reply(identity, reply.data)
-            return ErrorReply(identity, reply.code, reply.text)
+            return envelope.parse_rpc_reply(envelope.parse_reply(message.body, SIGNER))
         return NoReply(identity, "no reply")
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:

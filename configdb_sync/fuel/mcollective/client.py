@@ -16,7 +16,7 @@ from configdb_sync.fuel.mcollective.broker import BrokerBlockedError, BrokerConn
 from configdb_sync.fuel.mcollective.bus_settings import BusSettings
 from configdb_sync.fuel.mcollective.envelope import Envelope, ForgedMessageError, UnreadableMessageError
 from configdb_sync.fuel.mcollective.marshal import MarshalError, RpcValue
-from configdb_sync.fuel.mcollective.outcomes import UNREADABLE_REPLY_CODE, ErrorReply, NoReply, Outcome, Reply, Rpc
+from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome, Rpc
 from configdb_sync.fuel.mcollective.transport import BrokerLostError, Message
 
 _log = logging.getLogger(__name__)
@@ -204,13 +204,7 @@ class BusRpc(Rpc):
             _log.debug(_DISCARDED, "late")
             return None
         _log.debug("agent %s on node %s replied with %d bytes", call.agent, reply.sender, len(reply.body))
-        try:
-            rpc_reply = envelope.parse_rpc_reply(reply.body)
-        except UnreadableMessageError as error:
-            return ErrorReply(reply.sender, UNREADABLE_REPLY_CODE, error.message)
-        if rpc_reply.code == 0:
-            return Reply(reply.sender, rpc_reply.data, reply.sent_at)
-        return ErrorReply(reply.sender, rpc_reply.code, rpc_reply.text)
+        return envelope.parse_rpc_reply(reply)
 
     def _build_timeout_outcome(self, identity: str, call: _Call) -> NoReply:
         rejection_reason = call.reply_filter.rejection_reasons.get(identity)

@@ -30,6 +30,7 @@ from configdb_sync.fuel.mcollective.marshal import (
     to_text,
     unwrap_strings,
 )
+from configdb_sync.fuel.mcollective.outcomes import UNREADABLE_REPLY_CODE, ErrorReply, Reply
 
 IDENTITY_PATTERN = re.compile(r"[\w.-]{1,200}", flags=re.ASCII)
 CALLER_PATTERN = re.compile(r"\w+=[\w.-]+", flags=re.ASCII)
@@ -85,15 +86,6 @@ class Envelope:
     sent_at: int = 0
 
 
-@dataclass(frozen=True)
-class RpcReply:
-    """An agent's reply: MCollective's status code, the status message and the action's outputs."""
-
-    code: int
-    text: str
-    data: Mapping[str, RpcValue] = field(repr=False)
-
-
 def build_request(
     signer: Signer, *, body: bytes, agent: str, request_id: str, now: int, identities: Sequence[str] = ()
 ) -> bytes:
@@ -147,10 +139,10 @@ def build_rpc_request(agent: str, action: str, caller: str, data: Mapping[str, R
     return dumps({Symbol("agent"): agent, Symbol("action"): action, Symbol("caller"): caller, Symbol("data"): inputs})
 
 
-def parse_rpc_reply(body: bytes) -> RpcReply:
-    """Parse the body of an RPC reply and sanitize its status message. Raises ``UnreadableMessageError``."""
+def parse_rpc_reply(reply: Envelope) -> Reply | ErrorReply:
+    """Return the outcome that a reply reports. An unreadable body gives an ``ErrorReply``."""
     try:
-        fields = to_dict(loads(body))
+        fields = to_dict(loads(reply.body))
         code = fields.get("statuscode")
         if isinstance(code, bool) or not isinstance(code, int):
             raise MarshalError(f"the status code is {describe_type(code)}, not an Integer")
@@ -158,8 +150,9 @@ def parse_rpc_reply(body: bytes) -> RpcReply:
         text = sanitize_line(status_message.content) if isinstance(status_message, String) else ""
         data = {name: unwrap_strings(value) for name, value in to_dict(fields.get("data", {})).items()}
     except MarshalError as error:
-        raise UnreadableMessageError(f"unreadable reply: body of {len(body)} bytes: {error.message}") from None
-    return RpcReply(code, text, data)
+        text = f"unreadable reply: body of {len(reply.body)} bytes: {error.message}"
+        return ErrorReply(reply.sender, UNREADABLE_REPLY_CODE, text)
+    return Reply(reply.sender, data, reply.sent_at) if code == 0 else ErrorReply(reply.sender, code, text)
 
 
 def build_ping() -> bytes:

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from configdb_sync.fuel.mcollective import envelope, marshal
 from configdb_sync.fuel.mcollective.envelope import ForgedMessageError, Signer, UnreadableMessageError
 from configdb_sync.fuel.mcollective.marshal import MarshalError, RubyValue, String, Symbol, dumps, to_dict
+from configdb_sync.fuel.mcollective.outcomes import UNREADABLE_REPLY_CODE, ErrorReply, Reply
 from tests.fuel.mcollective.strategies import apply_mutations, mutations, values
 from tests.fuel.mcollective.vectors import (
     PING_BODY,
@@ -63,9 +64,11 @@ def test_ruby_messages_are_parsed() -> None:
     assert request.data == {"cmd": b"cat /etc/hiera/x.yaml"}
     reply_envelope = envelope.parse_reply(REPLY, MASTER)
     assert (reply_envelope.sender, reply_envelope.request_id) == ("1", REQUEST_ID)
-    reply = envelope.parse_rpc_reply(reply_envelope.body)
-    assert (reply.code, reply.text) == (0, "OK")
-    assert reply.data == {"stdout": b"a: 1\n", "stderr": b"", "exit_code": 0}
+    assert envelope.parse_rpc_reply(reply_envelope) == Reply("1", {"stdout": b"a: 1\n", "stderr": b"", "exit_code": 0})
+
+
+def parse_reply_body(body: bytes) -> Reply | ErrorReply:
+    return envelope.parse_rpc_reply(envelope.Envelope("1", REQUEST_ID, body))
 
 
 def test_output_strings_are_returned_as_bytes() -> None:
@@ -75,8 +78,8 @@ def test_output_strings_are_returned_as_bytes() -> None:
         (all_bytes, String(all_bytes, "UTF-8")),
         (b"abc", String(b"abc", "US-ASCII")),
     ):
-        reply = envelope.parse_rpc_reply(node_messages.build_rpc_reply(0, "OK", {"stdout": output}))
-        assert reply.data == {"stdout": content}
+        reply = parse_reply_body(node_messages.build_rpc_reply(0, "OK", {"stdout": output}))
+        assert reply == Reply("1", {"stdout": content})
 
 
 def test_body_is_not_parsed_before_the_signature_is_verified(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -138,8 +141,10 @@ def test_malformed_reply_error_shows_the_size_but_not_the_content(raw: bytes) ->
     ],
 )
 def test_malformed_rpc_body_is_rejected(body: bytes) -> None:
-    with pytest.raises(UnreadableMessageError, match="unreadable reply"):
-        envelope.parse_rpc_reply(body)
+    reply = parse_reply_body(body)
+    assert isinstance(reply, ErrorReply)
+    assert reply.code == UNREADABLE_REPLY_CODE
+    assert reply.text.startswith("unreadable reply")
 
 
 def test_status_message_is_sanitized() -> None:
@@ -147,7 +152,9 @@ def test_status_message_is_sanitized() -> None:
     noisy_body = dumps(
         {**marshal.loads(body), Symbol("statusmsg"): String(b"Is a\n\x1b[31mdirectory\xff " + b"x" * 1000)}
     )
-    text = envelope.parse_rpc_reply(noisy_body).text
+    reply = parse_reply_body(noisy_body)
+    assert isinstance(reply, ErrorReply)
+    text = reply.text
     assert text.startswith("Is a \\x1b[31mdirectory\\xff xxx")
     assert text.endswith("...")
     assert len(text) < 320
@@ -173,7 +180,7 @@ def test_corrupt_messages_raise_only_unreadable_message_error(raw: bytes, change
 @given(value=values())
 @settings(max_examples=60, deadline=None)
 def test_arbitrary_bodies_raise_only_unreadable_message_error(value: RubyValue) -> None:
-    for parse in (envelope.parse_rpc_reply, node_messages.parse_rpc_request):
+    for parse in (parse_reply_body, node_messages.parse_rpc_request):
         with contextlib.suppress(UnreadableMessageError):
             parse(dumps(value))
 
@@ -193,7 +200,7 @@ def test_inputs_and_outputs_round_trip(data: dict[str, RubyValue]) -> None:
     request = node_messages.parse_request(raw, NODE)
     assert request.filters["identity"] == ["1"]
     assert node_messages.parse_rpc_request(request.body).data == data
-    assert envelope.parse_rpc_reply(node_messages.build_rpc_reply(0, "", data)).data == data
+    assert parse_reply_body(node_messages.build_rpc_reply(0, "", data)) == Reply("1", data)
 
 
 def test_unserializable_input_is_rejected() -> None:
