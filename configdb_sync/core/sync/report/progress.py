@@ -24,9 +24,8 @@ class RunProgress:
         self._node_ids: tuple[str, ...] = ()
         self._get_applied_change: Callable[[], EnvironmentChange] = lambda: EnvironmentChange(False, "", ())
         self._get_planned_change = self._get_applied_change
-        self._attempted_ids: set[str] = set()
-        self._reports: list[NodeReport] = []
-        self._fatal_error: ConfigDBSyncError | None = None
+        self._reports: dict[str, NodeReport] = {}
+        self.fatal_error: ConfigDBSyncError | None = None
         self._lock = threading.Lock()
         self.missing_ids: tuple[str, ...] = ()
         self.removed_ids: frozenset[str] = frozenset()
@@ -45,13 +44,12 @@ class RunProgress:
     def add_node(self, node_id: str, report: NodeReport) -> None:
         """Add the report of a finished node."""
         with self._lock:
-            self._attempted_ids.add(node_id)
-            self._reports.append(report)
+            self._reports[node_id] = report
 
     def stop(self, error: ConfigDBSyncError) -> None:
         """Record the error that stops the run. Only the first one is kept."""
         with self._lock:
-            self._fatal_error = self._fatal_error or error
+            self.fatal_error = self.fatal_error or error
 
     @property
     def has_started(self) -> bool:
@@ -59,21 +57,16 @@ class RunProgress:
         return bool(self._node_ids)
 
     @property
-    def fatal_error(self) -> ConfigDBSyncError | None:
-        """The error that stopped the run, if any."""
-        return self._fatal_error
-
-    @property
     def reports(self) -> tuple[NodeReport, ...]:
         """The reports of the nodes that have finished."""
         with self._lock:
-            return tuple(self._reports)
+            return tuple(self._reports.values())
 
     def build_report(self) -> Report:
         """Return a report of the work done so far."""
         reports = sorted(self.reports, key=lambda report: natural_sort_key(report.plan.node))
         remaining_ids = sorted(
-            (node_id for node_id in self._node_ids if node_id not in self._attempted_ids), key=natural_sort_key
+            (node_id for node_id in self._node_ids if node_id not in self._reports), key=natural_sort_key
         )
         return PrintableReport(
             run_id=self._run_id,
@@ -82,8 +75,8 @@ class RunProgress:
             seconds=self._clock.monotonic() - self._start_monotonic,
             environment_change=self._get_applied_change(),
             nodes=tuple(reports),
-            fatal_error=self._fatal_error,
-            unattempted_nodes=tuple(remaining_ids) if self._fatal_error else (),
+            fatal_error=self.fatal_error,
+            unattempted_nodes=tuple(remaining_ids) if self.fatal_error else (),
             stage=self._stage,
             planned_change=self._get_planned_change(),
             missing_ids=tuple(node_id for node_id in self.missing_ids if node_id not in self.removed_ids),
