@@ -18,12 +18,11 @@ from configdb_sync.core.sync.attribute.documents import load_documents
 from configdb_sync.core.sync.attribute.evidence import iter_versions
 from configdb_sync.core.sync.decide.changes import add_change, decide_with_overrides
 from configdb_sync.core.sync.decide.decision import Decision
-from configdb_sync.core.sync.decide.failed_files import is_affected_by_overrides
 from configdb_sync.core.sync.decide.override_warnings import find_override_warnings
 from configdb_sync.core.sync.decide.plan_notes import add_notes_and_problems
 from configdb_sync.core.sync.decide.rendered_rules import follow_plugin_copies, render_rules
-from configdb_sync.core.sync.decide.undeclared_files import find_undeclared_overrides
 from configdb_sync.core.sync.decide.unsafe_changes import withhold_shrunken_uploads
+from configdb_sync.core.sync.decide.unsynced_files import find_undeclared_overrides, is_affected_by_overrides
 from configdb_sync.core.sync.node_log import log_failure, log_step
 from configdb_sync.core.sync.plan import NodePlan
 from configdb_sync.core.sync.read.context import RunContext
