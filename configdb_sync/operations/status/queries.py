@@ -1,4 +1,4 @@
-"""Reads the status from the state database, the tenant registry and ConfigDB."""
+"""Reads the status from the state database and the tenant registry."""
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
@@ -7,11 +7,6 @@ from dataclasses import dataclass
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.basics.common.masking import Masker
-from configdb_sync.configdb.client.changes import list_versions, read_version
-from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
-from configdb_sync.core.sync.diff import LeafChange, diff_documents
 from configdb_sync.infrastructure.store import tenant_schema
 from configdb_sync.infrastructure.store.runs import Problem
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix, read_matrix, read_matrix_version
@@ -22,8 +17,6 @@ from configdb_sync.tenants.rows import IS_LIVE, EnvironmentHolding, Resource, pa
 from configdb_sync.tenants.status import StatusCounts, StatusUpdate, join_details, rank_status
 
 TENANTS, HOLDINGS, RESOURCES = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
-MAX_LISTED_CHANGES = 200
-"""The maximum number of changes to list for a document version. Additional changes are only counted."""
 
 
 @dataclass(frozen=True)
@@ -62,15 +55,6 @@ class SourceOwner:
 
     tenant: str
     resource: Resource
-
-
-@dataclass(frozen=True)
-class VersionChanges:
-    """A document version and its changes. The changes are None if the previous version is no longer stored."""
-
-    version: DocumentVersion
-    changes: tuple[LeafChange, ...] | None
-    omitted_count: int = 0
 
 
 def list_environments(
@@ -155,37 +139,3 @@ def filter_rows(rows: Sequence[NodeRow], node_text: str | None) -> Sequence[Node
     """Return the rows of the nodes whose ID or FQDN contains ``node_text``."""
     text = (node_text or "").casefold()
     return [row for row in rows if text in row.node.casefold() or text in (row.fqdn or "").casefold()]
-
-
-def list_version_changes(
-    client: ConfigDBClient,
-    address: DocumentAddress,
-    kind: str,
-    *,
-    masker: Masker,
-    before_version: int | None,
-    limit: int,
-) -> Page[VersionChanges]:
-    """Return a page of a document's versions with their changes, newest first, starting below ``before_version``.
-
-    Raises ``ConfigDBError``.
-    """
-    versions = list_versions(client, address, kind)
-    if versions:
-        masker = masker.with_keys_of_copies(read_version(client, address, kind, versions[0].number))
-    versions = [version for version in versions if before_version is None or version.number < before_version]
-    # Read one extra version, because the last version on the page is compared with its predecessor.
-    contents = [read_version(client, address, kind, version.number) for version in versions[: limit + 1]]
-    page = build_page(versions, limit, lambda version: str(version.number))
-    versions_with_changes = []
-    for index, version in enumerate(page.items):
-        has_previous = index + 1 < len(contents)
-        if has_previous or version.number == 1:
-            previous_content = contents[index + 1] if has_previous else {}
-            changes = diff_documents(previous_content, contents[index], masker)
-            versions_with_changes.append(
-                VersionChanges(version, changes[:MAX_LISTED_CHANGES], max(0, len(changes) - MAX_LISTED_CHANGES))
-            )
-        else:
-            versions_with_changes.append(VersionChanges(version, None))
-    return Page(versions_with_changes, page.marker)

@@ -1,6 +1,7 @@
 """A data source's keys at one level, and the versions of its documents."""
 
 import re
+from collections.abc import Sequence
 from datetime import datetime
 
 import msgspec
@@ -9,23 +10,27 @@ from msgspec import UNSET
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.configdb.client.changes import list_versions, read_version
+from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.sync.diff import LeafChange, diff_documents
 from configdb_sync.errors import SettingsError
-from configdb_sync.operations.status import queries
 from configdb_sync.operations.status.effective_leaves import Leaf, list_leaves, read_levels, restrict_overrides
 from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.lists import build_next_page_url, format_marker, paginate
 from configdb_sync.operations.status.parameters import DocumentQuery
 from configdb_sync.operations.status.publisher import read_decision
-from configdb_sync.operations.status.queries import SourceOwner, VersionChanges
+from configdb_sync.operations.status.queries import SourceOwner
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.urls import build_document_url
 from configdb_sync.tenants.parameters import parse_level
-from configdb_sync.tenants.queries import build_document_address
+from configdb_sync.tenants.queries import Page, build_document_address, build_page
 from configdb_sync.tenants.representations import Body, Count, DataSourceView, build_data_source_view
 from configdb_sync.tenants.status import format_status
 
+MAX_LISTED_CHANGES = 200
+"""The maximum number of changes to list for a document version. Additional changes are only counted."""
 _VERSIONS_PER_PAGE = 10
 _VERSION_NUMBER = re.compile("[0-9]{1,18}")
 
@@ -118,7 +123,7 @@ def get_history(reader: StatusReader, environment_id: int, data_source: str, que
     client = reader.documents.get_client()
     if not client.keeps_versions:
         raise StatusNotFoundError(f"{client.get_capabilities().server_name} does not store document versions")
-    page = queries.list_version_changes(
+    page = list_version_changes(
         client,
         address,
         query.kind,
@@ -130,7 +135,7 @@ def get_history(reader: StatusReader, environment_id: int, data_source: str, que
         **msgspec.structs.asdict(_build_document_view(reader, owner, address)),
         level=dict(address.levels),
         kind=query.kind,
-        versions=[build_version_item(version) for version in page.items],
+        versions=list(page.items),
         versions_next=build_next_page_url(build_document_url(environment_id, data_source), query, page.marker),
     )
 
@@ -152,22 +157,47 @@ def build_leaf_item(leaf: Leaf, masker: Masker) -> LeafItem:
     )
 
 
-def build_version_item(version_changes: VersionChanges) -> VersionItem:
-    """Return the representation of a version."""
-    changes = None
-    if version_changes.changes is not None:
-        changes = [
-            KeyChangeItem(key=list(change.path), before=change.before, after=change.after)
-            for change in version_changes.changes
-        ]
+def list_version_changes(
+    client: ConfigDBClient,
+    address: DocumentAddress,
+    kind: str,
+    *,
+    masker: Masker,
+    before_version: int | None,
+    limit: int,
+) -> Page[VersionItem]:
+    """Return a page of a document's versions with their changes, newest first, starting below ``before_version``.
+
+    Raises ``ConfigDBError``.
+    """
+    versions = list_versions(client, address, kind)
+    if versions:
+        masker = masker.with_keys_of_copies(read_version(client, address, kind, versions[0].number))
+    versions = [version for version in versions if before_version is None or version.number < before_version]
+    # Read one extra version, because the last version on the page is compared with its predecessor.
+    contents = [read_version(client, address, kind, version.number) for version in versions[: limit + 1]]
+    page = build_page(versions, limit, lambda version: str(version.number))
+    items = []
+    for index, version in enumerate(page.items):
+        has_previous = index + 1 < len(contents)
+        changes = None
+        if has_previous or version.number == 1:
+            changes = diff_documents(contents[index + 1] if has_previous else {}, contents[index], masker)
+        items.append(_build_version_item(version, changes))
+    return Page(items, page.marker)
+
+
+def _build_version_item(version: DocumentVersion, changes: Sequence[LeafChange] | None) -> VersionItem:
+    """Return the representation of a version. ``changes`` is None if the previous version is no longer stored."""
+    items = [KeyChangeItem(key=list(change.path), before=change.before, after=change.after) for change in changes or ()]
     return VersionItem(
-        version=version_changes.version.number,
-        time=datetime.fromisoformat(version_changes.version.time),
-        author=version_changes.version.author,
-        run=version_changes.version.run,
-        comment=version_changes.version.comment,
-        changes=changes,
-        omitted_change_count=version_changes.omitted_count,
+        version=version.number,
+        time=datetime.fromisoformat(version.time),
+        author=version.author,
+        run=version.run,
+        comment=version.comment,
+        changes=None if changes is None else items[:MAX_LISTED_CHANGES],
+        omitted_change_count=max(0, len(items) - MAX_LISTED_CHANGES),
     )
 
 

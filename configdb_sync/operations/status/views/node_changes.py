@@ -17,8 +17,7 @@ from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.errors import NotFoundError
-from configdb_sync.operations.status.queries import list_version_changes
-from configdb_sync.operations.status.views.documents import KeyChangeItem, build_version_item
+from configdb_sync.operations.status.views.documents import KeyChangeItem, list_version_changes
 from configdb_sync.tenants.representations import Body, Count
 
 MAX_CHANGES = 10
@@ -107,7 +106,7 @@ def iter_document_changes(
     versions.sort(key=lambda entry: (datetime.fromisoformat(entry[0].time), entry[0].number), reverse=True)
     for version, address in versions[:MAX_CHANGES]:
         page = list_version_changes(client, address, VALUES, masker=masker, before_version=version.number + 1, limit=1)
-        for item in map(build_version_item, page.items):
+        for item in page.items:
             changes = item.changes or []
             is_first_upload = item.version == 1
             listed_changes = [] if is_first_upload else changes[:_MAX_KEYS_PER_CHANGE]
