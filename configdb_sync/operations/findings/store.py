@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from itertools import batched
-from typing import Any, NamedTuple
+from typing import Any
 
 import msgspec
 import sqlalchemy as sa
@@ -43,13 +43,6 @@ class _StoredDetails(msgspec.Struct, omit_defaults=True):
     needs_manual_fix: bool = False
     file: str | None = None
     error_kind: str | None = None
-
-
-class FindingCounts(NamedTuple):
-    """The number of open findings of one kind, and the sum of their ``count`` fields."""
-
-    findings: int = 0
-    total: int = 0
 
 
 @dataclass(frozen=True)
@@ -141,20 +134,6 @@ class FindingStore:
         has_kind = sa.true() if kind is None else FINDINGS.c.kind == kind
         query = _select_findings(environment_id).where(FINDINGS.c.resolved_at >= since.timestamp(), has_kind)
         return self._fetch_findings(query)
-
-    def count_open(self) -> dict[int, dict[FindingKind, FindingCounts]]:
-        """Count the open findings by environment and kind, and also sum their ``count`` fields."""
-        query = (
-            sa.select(FINDINGS.c.environment, FINDINGS.c.kind, sa.func.count(), sa.func.sum(FINDINGS.c.count))
-            .where(_IS_KNOWN, FINDINGS.c.resolved_at.is_(None))
-            .group_by(FINDINGS.c.environment, FINDINGS.c.kind)
-        )
-        counts: dict[int, dict[FindingKind, FindingCounts]] = {}
-        for environment_id, kind, count, total in self.database.read(
-            lambda connection: connection.execute(query).all()
-        ):
-            counts.setdefault(environment_id, {})[FindingKind(kind)] = FindingCounts(count, int(total))
-        return counts
 
     def set_notification(self, findings: Iterable[Finding], notification_id: int) -> None:
         """Record the notification that reports these findings."""

@@ -5,18 +5,16 @@ is the environment's home tenant (the default owner of its data sources), or emp
 ``findings`` gauge also has a ``kind`` label.
 """
 
-from collections.abc import Iterator
-
-import sqlalchemy as sa
+from collections import Counter
+from collections.abc import Iterator, Sequence
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RUNNING, RunStore
-from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, TENANTS
 from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedNodeStore
-from configdb_sync.operations.findings.model import FindingKind
-from configdb_sync.operations.findings.store import DELETED, SKIPPED, FindingCounts, FindingStore, WatchRound
+from configdb_sync.operations.findings.model import Finding, FindingKind
+from configdb_sync.operations.findings.store import DELETED, SKIPPED, FindingStore, WatchRound
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.overview import summarize_nodes
 from configdb_sync.operations.status.publisher import try_publish_status
@@ -80,11 +78,12 @@ def render_gauges(database: Database, clock: Clock) -> bytes:
 def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[str], float]]:
     """Yield ``(gauge name, label values, value)`` for every gauge of every environment."""
     finding_store, run_store = FindingStore(database, clock), RunStore(database, clock)
-    home_tenants = _read_home_tenants(database)
-    rounds_by_environment, counts_by_environment = finding_store.read_rounds(), finding_store.count_open()
+    registry = Registry(database)
+    rounds_by_environment = finding_store.read_rounds()
     deleted_environments = finding_store.list_deleted()
     for environment_id in sorted({*run_store.list_environments(), *rounds_by_environment}):
-        labels = [str(environment_id), home_tenants.get(environment_id, "")]
+        home_tenant = registry.find_home_tenant(environment_id)
+        labels = [str(environment_id), "" if home_tenant is None else home_tenant.id]
         history = StatusHistory(database, clock)
         yield from _iter_status_samples(history, environment_id, labels)
         if environment_id in deleted_environments:
@@ -100,7 +99,7 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
             yield "last_run_nodes_failed", labels, run_store.count_failed_nodes([last_run.id]).get(last_run.id, 0)
         findings = finding_store.list_open(environment_id)
         matrix, _ = read_node_matrix(
-            history, Registry(database).read_owned_definition_ids(environment_id), environment_id, findings
+            history, registry.read_owned_definition_ids(environment_id), environment_id, findings
         )
         nodes = summarize_nodes(matrix, findings)
         for finding in findings:
@@ -112,13 +111,13 @@ def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[
         yield "keys_pending", labels, key_counts.pending
         for name, count in _iter_key_samples(key_counts):
             yield name, labels, count
-        counts_by_kind = counts_by_environment.get(environment_id, {})
+        counts_by_kind = Counter(finding.kind for finding in findings)
         if environment_id in rounds_by_environment:
-            for name, value in _iter_round_samples(rounds_by_environment[environment_id], counts_by_kind):
+            for name, value in _iter_round_samples(rounds_by_environment[environment_id], findings):
                 yield name, labels, value
-        if counts_by_kind or environment_id in rounds_by_environment:
+        if findings or environment_id in rounds_by_environment:
             for kind in FindingKind:
-                yield "findings", [*labels, kind.value], counts_by_kind.get(kind, FindingCounts()).findings
+                yield "findings", [*labels, kind.value], counts_by_kind[kind]
 
 
 def _iter_status_samples(
@@ -144,9 +143,7 @@ def _iter_key_samples(counts: DeploymentCounts) -> Iterator[tuple[str, int]]:
         yield "removals_undeployed", counts.removed
 
 
-def _iter_round_samples(
-    watch_round: WatchRound, counts_by_kind: dict[FindingKind, FindingCounts]
-) -> Iterator[tuple[str, float]]:
+def _iter_round_samples(watch_round: WatchRound, findings: Sequence[Finding]) -> Iterator[tuple[str, float]]:
     yield "watch_timestamp_seconds", watch_round.finished.timestamp()
     yield "watch_success", float(watch_round.outcome == SKIPPED or watch_round.last_completed == watch_round.finished)
     if watch_round.last_completed is None:
@@ -154,17 +151,6 @@ def _iter_round_samples(
     yield "watch_complete_timestamp_seconds", watch_round.last_completed.timestamp()
     yield "overrides", watch_round.overrides or 0
     yield "overrides_expiring", watch_round.expiring or 0
-    no_findings = FindingCounts()
-    yield "keys_drifted", counts_by_kind.get(FindingKind.DRIFT, no_findings).total
-    yield "overrides_without_effect", counts_by_kind.get(FindingKind.OVERRIDE_WITHOUT_EFFECT, no_findings).findings
-    yield "overrides_expired", counts_by_kind.get(FindingKind.OVERRIDE_EXPIRED, no_findings).findings
-
-
-def _read_home_tenants(database: Database) -> dict[int, str]:
-    """Return the ID of the tenant that owns each environment by default, by environment ID."""
-    query = (
-        sa.select(HOLDINGS.c.environment, TENANTS.c.id)
-        .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
-        .where(HOLDINGS.c.home)
-    )
-    return {row.environment: row.id for row in database.read(lambda connection: connection.execute(query).all())}
+    yield "keys_drifted", sum(finding.count for finding in findings if finding.kind is FindingKind.DRIFT)
+    yield "overrides_without_effect", sum(finding.kind is FindingKind.OVERRIDE_WITHOUT_EFFECT for finding in findings)
+    yield "overrides_expired", sum(finding.kind is FindingKind.OVERRIDE_EXPIRED for finding in findings)

@@ -74,7 +74,7 @@ def read_stored_report(store: FindingStore, environment_ids: Sequence[int]) -> W
     checks = []
     rounds, now = store.read_rounds(), store.clock.now()
     # An environment that was never checked can still have findings from a sync.
-    for environment_id in store.count_open().keys() - rounds.keys():
+    for environment_id in {finding.environment for finding in store.list_open()} - rounds.keys():
         rounds[environment_id] = WatchRound(environment_id, now, now, SKIPPED, "the watch command has not run yet")
     for environment_id, watch_round in sorted(rounds.items()):
         if watch_round.outcome != FORGOTTEN and environment_id in (environment_ids or [environment_id]):
