@@ -201,6 +201,32 @@ def _parse_audit_entry(row: Row[Any]) -> TenantAuditEntry:
     )
 
 
+@dataclass(frozen=True)
+class SourceOwner:
+    """The tenant that owns a data source, and the data source's entry in the registry."""
+
+    tenant: str
+    resource: Resource
+
+
+def read_owners(connection: Connection, environment_id: int) -> dict[str, SourceOwner]:
+    """Return the owners of an environment's data sources, by data source name.
+
+    Tenants that are marked for deletion are included.
+    """
+    rows = connection.execute(_SELECT_OWNERS, {"environment": environment_id})
+    owners = [SourceOwner(owner_id, parse_resource(columns)) for owner_id, *columns in rows]
+    return {owner.resource.name: owner for owner in owners}
+
+
+_SELECT_OWNERS = (
+    sa.select(TENANTS.c.id, RESOURCES)
+    .select_from(RESOURCES.join(HOLDINGS).join(TENANTS))
+    .where(RESOURCES.c.environment == sa.bindparam("environment"))
+    .order_by(TENANTS.c.id, RESOURCES.c.definition)
+)
+
+
 def count_outbox_entries(connection: Connection) -> int:
     """Return the number of changes that have not reached ConfigDB yet."""
     return connection.execute(sa.select(sa.func.count()).select_from(OUTBOX)).scalar_one()

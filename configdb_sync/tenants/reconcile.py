@@ -13,7 +13,6 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common import failpoints
@@ -33,8 +32,7 @@ from configdb_sync.core.sync.cleanup.purged_secrets import purge_records
 from configdb_sync.errors import SettingsError, UnsupportedError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.erasure import delete_stored_diffs
-from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
-from configdb_sync.tenants import ownership
+from configdb_sync.tenants import ownership, queries
 
 
 @dataclass(frozen=True)
@@ -53,16 +51,10 @@ class DesiredOwners:
 
 def read_desired_owners(connection: Connection, environment_id: int) -> DesiredOwners:
     """Return the owners of an environment's definitions according to the registry."""
-    rows = connection.execute(
-        sa.select(TENANTS.c.id, RESOURCES.c.definition, RESOURCES.c.name)
-        .join(HOLDINGS, HOLDINGS.c.tenant == TENANTS.c.number)
-        .join(RESOURCES, RESOURCES.c.holding == HOLDINGS.c.number)
-        .where(RESOURCES.c.environment == environment_id, RESOURCES.c.definition.is_not(None))
-        .order_by(TENANTS.c.id, RESOURCES.c.definition)
-    )
     definitions: dict[str, dict[int, str]] = {}
-    for tenant, definition_id, name in rows:
-        definitions.setdefault(tenant, {})[definition_id] = name
+    for name, owner in queries.read_owners(connection, environment_id).items():
+        if owner.resource.definition is not None:
+            definitions.setdefault(owner.tenant, {})[owner.resource.definition] = name
     home = ownership.find_home_tenant(connection, environment_id)
     return DesiredOwners(environment_id, None if home is None else home.id, definitions)
 

@@ -129,6 +129,7 @@ class Registry:
     get_tenant = _wrap_query(queries.get_tenant)
     get_tenant_with_holdings = _wrap_query(queries.get_tenant_with_holdings)
     get_data_source = _wrap_query(queries.get_data_source)
+    read_owners = _wrap_query(queries.read_owners)
     locate = _wrap_query(queries.locate)
     list_tenants = _wrap_query(queries.list_tenants)
     list_holdings = _wrap_query(queries.list_holdings)

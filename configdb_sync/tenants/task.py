@@ -13,7 +13,7 @@ import sqlalchemy as sa
 from cachetools import TTLCache
 
 from configdb_sync.basics.common.clock import Clock
-from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
+from configdb_sync.infrastructure.store.tenant_schema import TENANTS
 from configdb_sync.tenants import ownership, paths
 from configdb_sync.tenants.errors import InvalidNameError, OwnerDeletedError
 from configdb_sync.tenants.registry import Registry
@@ -80,19 +80,9 @@ class TaskOwners:
 
     def _read_owners(self, environment_id: int) -> tuple[frozenset[str], dict[str, str]]:
         """Return the IDs of the deleted tenants, and the owner of each data source in an environment."""
-        select_owners = (
-            sa.select(RESOURCES.c.name, TENANTS.c.id)
-            .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
-            .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
-            .where(RESOURCES.c.environment == environment_id)
-        )
         select_deleted = sa.select(TENANTS.c.id).where(TENANTS.c.deleted.is_not(None))
-        return self.registry.read(
-            lambda connection: (
-                frozenset(connection.scalars(select_deleted)),
-                {row.name: row.id for row in connection.execute(select_owners)},
-            )
-        )
+        deleted_ids = self.registry.read(lambda connection: frozenset(connection.scalars(select_deleted)))
+        return deleted_ids, {name: owner.tenant for name, owner in self.registry.read_owners(environment_id).items()}
 
     def register_definitions(self, environment: int, home: str, definitions: Mapping[str, int]) -> None:
         """Assign the unowned data sources to the ``home`` tenant, creating that tenant if necessary."""

@@ -16,9 +16,9 @@ from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.web.access import OpenAccess
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import read_decision
-from configdb_sync.operations.status.queries import read_owners
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.policy import TenantTokenAccess
+from configdb_sync.tenants.queries import read_owners
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import format_status
 from configdb_sync.tenants.status_chain import DriverChain

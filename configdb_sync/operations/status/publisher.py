@@ -16,7 +16,7 @@ from configdb_sync.infrastructure.store.sync_states import read_unchecked_ids
 from configdb_sync.operations.findings.store import FORGOTTEN, FindingStore
 from configdb_sync.operations.status.decision import EnvironmentFacts, StatusDecision, decide_status
 from configdb_sync.operations.status.history import StatusHistory
-from configdb_sync.operations.status.queries import read_node_matrix, read_owners
+from configdb_sync.operations.status.queries import read_node_matrix
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.rows import Resource, build_change_info
 from configdb_sync.tenants.status import StatusUpdate, rank_status
@@ -67,7 +67,7 @@ def publish_status(history: StatusHistory, environment_id: int) -> None:
     # No lock is held, so a write may replace a newer status from another process. The next pass corrects that.
     for _ in range(_MAX_WRITES):
         decision = read_decision(history, environment_id)
-        owners = registry.read(lambda connection: read_owners(connection, environment_id))
+        owners = registry.read_owners(environment_id)
         updates: Mapping[str, StatusUpdate] = {
             name: update
             for name, update in decision.sources.items()

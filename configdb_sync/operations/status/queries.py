@@ -7,16 +7,14 @@ from dataclasses import dataclass
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.infrastructure.store import tenant_schema
 from configdb_sync.infrastructure.store.runs import Problem
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix, read_matrix, read_matrix_version
+from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, TENANTS
 from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenants.queries import Page, build_page
-from configdb_sync.tenants.rows import IS_LIVE, EnvironmentHolding, Resource, parse_holding, parse_resource
+from configdb_sync.tenants.rows import IS_LIVE, EnvironmentHolding, parse_holding
 from configdb_sync.tenants.status import StatusCounts, StatusUpdate, join_details, rank_status
-
-TENANTS, HOLDINGS, RESOURCES = tenant_schema.TENANTS, tenant_schema.HOLDINGS, tenant_schema.RESOURCES
 
 
 @dataclass(frozen=True)
@@ -49,14 +47,6 @@ class EnvironmentHoldings:
         return worst.status, join_details([f"tenant {name}: {part.details}" for name, part in holdings if part.details])
 
 
-@dataclass(frozen=True)
-class SourceOwner:
-    """The tenant that owns a data source, and the data source's entry in the registry."""
-
-    tenant: str
-    resource: Resource
-
-
 def list_environments(
     connection: Connection,
     marker: int | None,
@@ -85,25 +75,6 @@ def list_environments(
         holdings = environment.holdings if deleted_at is None else environment.deleted_holdings
         holdings[owner_id] = holding
     return Page(list(environments.values()), page.marker)
-
-
-def read_owners(connection: Connection, environment_id: int) -> dict[str, SourceOwner]:
-    """Return the owners of an environment's data sources, by data source name.
-
-    Tenants that are marked for deletion are included.
-    """
-    rows = connection.execute(_SELECT_OWNERS, {"environment": environment_id})
-    owners = [SourceOwner(owner_id, parse_resource(columns)) for owner_id, *columns in rows]
-    return {owner.resource.name: owner for owner in owners}
-
-
-_SELECT_OWNERS = (
-    sa.select(TENANTS.c.id, RESOURCES)
-    .select_from(RESOURCES)
-    .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
-    .join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
-    .where(RESOURCES.c.environment == sa.bindparam("environment"))
-)
 
 
 def read_node_matrix(

@@ -17,9 +17,9 @@ from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import try_publish_status
-from configdb_sync.operations.status.queries import SourceOwner
 from configdb_sync.tenants.parameters import PageLimits
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.queries import SourceOwner
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status_chain import DriverChain
 
@@ -48,10 +48,6 @@ class StatusReader:
         """The stored findings."""
         return FindingStore(self.history.database, self.clock)
 
-    def read_owners(self, environment_id: int) -> dict[str, SourceOwner]:
-        """Return the owners of an environment's data sources, by data source name."""
-        return self.registry.read(lambda connection: queries.read_owners(connection, environment_id))
-
     def read_matrix(
         self, environment_id: int, findings: Sequence[Finding] | None = None
     ) -> tuple[dict[str, SourceOwner], SyncMatrix, object]:
@@ -61,7 +57,7 @@ class StatusReader:
         """
         if findings is None:
             findings = self.findings.list_open(environment_id)
-        owners = self.read_owners(environment_id)
+        owners = self.registry.read_owners(environment_id)
         matrix, cache_version = queries.read_node_matrix(self.history, owners, environment_id, findings)
         if not matrix.data_sources and matrix.latest_run is None:
             self.check_environment_exists(environment_id)

@@ -9,7 +9,6 @@ from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
 from configdb_sync.operations.status.parameters import DocumentQuery, MatrixQuery, OverridesQuery
-from configdb_sync.operations.status.queries import SourceOwner
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, format_level
@@ -20,6 +19,7 @@ from configdb_sync.operations.status.views.overrides import OverridePage, list_o
 from configdb_sync.operations.status.views.runs import RunItem, list_runs
 from configdb_sync.tenants.errors import ResourceNotFoundError
 from configdb_sync.tenants.parameters import NumberedPageQuery
+from configdb_sync.tenants.queries import SourceOwner
 
 MAX_DOCUMENTS = 100
 MAX_LEAVES = 5000
@@ -153,7 +153,9 @@ def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _Fil
 def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tuple[SourceOwner, str]]:
     """Yield the owner and level of each document that belongs to a tenant. Documents with overrides come first."""
     owners = {
-        name: owner for name, owner in reader.read_owners(matrix.environment).items() if owner.resource.definition
+        name: owner
+        for name, owner in reader.registry.read_owners(matrix.environment).items()
+        if owner.resource.definition
     }
     documents = reader.documents
     try:

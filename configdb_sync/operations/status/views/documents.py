@@ -21,11 +21,10 @@ from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.lists import build_next_page_url, format_marker, paginate
 from configdb_sync.operations.status.parameters import DocumentQuery
 from configdb_sync.operations.status.publisher import read_decision
-from configdb_sync.operations.status.queries import SourceOwner
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.urls import build_document_url
 from configdb_sync.tenants.parameters import parse_level
-from configdb_sync.tenants.queries import Page, build_document_address, build_page
+from configdb_sync.tenants.queries import Page, SourceOwner, build_document_address, build_page
 from configdb_sync.tenants.representations import Body, Count, DataSourceView, build_data_source_view
 from configdb_sync.tenants.status import format_status
 
@@ -204,7 +203,7 @@ def _build_version_item(version: DocumentVersion, changes: Sequence[LeafChange] 
 def _locate_document(
     reader: StatusReader, environment_id: int, data_source: str, query: DocumentQuery
 ) -> tuple[SourceOwner, DocumentAddress]:
-    owner = reader.read_owners(environment_id).get(data_source)
+    owner = reader.registry.read_owners(environment_id).get(data_source)
     if owner is None:
         raise StatusNotFoundError(f"data source not found in environment {environment_id}")
     address = build_document_address(owner.resource, parse_level(query.level))

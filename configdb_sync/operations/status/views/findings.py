@@ -41,7 +41,7 @@ def list_findings(
     With ``by_cause``, findings that have the same cause count as one item and are never split across pages. A
     problem that affects a thousand nodes then does not push the other findings off the first page.
     """
-    owners = reader.read_owners(environment_id)
+    owners = reader.registry.read_owners(environment_id)
     last_round = reader.findings.read_rounds().get(environment_id)
     if not owners and last_round is None:
         reader.check_environment_exists(environment_id)

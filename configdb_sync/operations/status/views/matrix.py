@@ -25,11 +25,11 @@ from configdb_sync.operations.status.file_states import (
 from configdb_sync.operations.status.lists import build_next_page_url, paginate
 from configdb_sync.operations.status.parameters import MatrixQuery
 from configdb_sync.operations.status.publisher import read_decision
-from configdb_sync.operations.status.queries import SourceOwner
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.operations.status.views.runs import RunItem, read_last_runs
 from configdb_sync.tenants.paths import ResourcePath
+from configdb_sync.tenants.queries import SourceOwner
 from configdb_sync.tenants.representations import Body, Count, SelfLink
 from configdb_sync.tenants.status import StatusName, format_status
 from configdb_sync.tenants.urls import build_url

@@ -18,10 +18,10 @@ from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.errors import NotFoundError
 from configdb_sync.operations.status.lists import any_field_contains, build_next_page_url, format_marker, paginate
 from configdb_sync.operations.status.parameters import OverridesQuery
-from configdb_sync.operations.status.queries import SourceOwner
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.operations.status.views.matrix import EnvironmentFiles, read_files
+from configdb_sync.tenants.queries import SourceOwner
 from configdb_sync.tenants.representations import Body, Count
 
 
@@ -73,7 +73,7 @@ def list_overrides(reader: StatusReader, environment_id: int, query: OverridesQu
 
     This reads the documents of every node.
     """
-    owners = reader.read_owners(environment_id)
+    owners = reader.registry.read_owners(environment_id)
     if not owners:
         reader.check_environment_exists(environment_id)
     statuses: Sequence[OverrideStatus] = ()
