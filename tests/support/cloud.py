@@ -173,9 +173,7 @@ class Cloud:
         """Send a request as another tool would, and return the response's body. ``suffix`` follows the data source."""
         with self._open_document(node_id, source) as (client, levels, definition):
             path = build_document_path(self.environment_id, levels, definition, suffix)
-            response = client._connection.call(
-                ApiCall(method, path, None if body is None else json.dumps(body).encode())
-            )
+            response = client._call(ApiCall(method, path, None if body is None else json.dumps(body).encode()))
             return json.loads(response.body or "null")
 
     @contextmanager

@@ -16,8 +16,7 @@ from configdb_sync.basics.common.blocks import SharedDocuments
 from configdb_sync.basics.common.jsonvalues import Document, Json
 from configdb_sync.basics.common.names import HISTORY_DATA_SOURCE, MAX_NAME_LENGTH, LevelPath, format_level_path
 from configdb_sync.configdb.client import api_paths, level_merge
-from configdb_sync.configdb.client.capabilities import Capabilities
-from configdb_sync.configdb.client.connection import ServerConnection
+from configdb_sync.configdb.client.connection import BaseClient
 from configdb_sync.configdb.client.model import (
     OVERRIDES,
     VALUES,
@@ -53,14 +52,14 @@ from configdb_sync.infrastructure.http.session import ApiCall, ApiSession
 _MAX_PATCH_ATTEMPTS = 5
 
 
-class ConfigDBClient:
+class ConfigDBClient(BaseClient):
     """A thread-safe client for one ConfigDB server.
 
     Do not modify the values inside a returned document, because they may be shared with other documents.
     """
 
     def __init__(self, session: ApiSession) -> None:
-        self._connection = ServerConnection(session)
+        super().__init__(session)
         self._documents = SharedDocuments()
 
     def __enter__(self) -> Self:
@@ -69,35 +68,11 @@ class ConfigDBClient:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def close(self) -> None:
-        """Close the pooled connections."""
-        self._connection.close()
-
-    @property
-    def base_url(self) -> str:
-        """The server's URL, without credentials."""
-        return self._connection.base_url
-
-    def get_capabilities(self) -> Capabilities:
-        """Return the server's capabilities, which are detected once.
-
-        Raises ``UnexpectedResponseError`` if the server is not a ConfigDB.
-        """
-        return self._connection.get_capabilities()
-
-    def probe_capabilities(self) -> Capabilities:
-        """Query the server's capabilities, bypassing the cache.
-
-        Use this to check that the server is reachable. ``get_capabilities`` can return a cached result while the server
-        is down.
-        """
-        return self._connection.probe_capabilities()
-
     # Components, definitions and environments
 
     def list_components(self) -> list[Component]:
         """Return all components with their data source definitions."""
-        return self._connection.get("/components", list[Component])
+        return self._get("/components", list[Component])
 
     def create_component(self, name: str, data_sources: Sequence[str]) -> Component:
         """Create a component with one definition for each data source, and return it.
@@ -110,7 +85,7 @@ class ConfigDBClient:
         if len(set(data_sources)) != len(data_sources):
             raise SettingsError(f"component {name} lists a data source twice", hint="remove the duplicate")
         definitions = [{"name": data_source, "content": None} for data_source in data_sources]
-        return self._connection.create(
+        return self._create(
             "/components",
             {"name": name, "resource_definitions": definitions},
             lambda body: json_bodies.convert(body, Component),
@@ -199,7 +174,7 @@ class ConfigDBClient:
         ``supports_updates`` capability.
         """
         _validate_name(name)
-        self._connection.require_updates(f"add data source {name} to component {component_id}")
+        self._require_updates(f"add data source {name} to component {component_id}")
 
         def find_oldest_definition() -> Definition | None:
             component = next((candidate for candidate in self.list_components() if candidate.id == component_id), None)
@@ -209,7 +184,7 @@ class ConfigDBClient:
 
         if existing_definition := find_oldest_definition():
             return existing_definition
-        new_definition = self._connection.create(
+        new_definition = self._create(
             "/resource_definitions",
             {"name": name, "component_id": component_id, "content": None},
             lambda body: json_bodies.convert(body, Definition),
@@ -232,29 +207,25 @@ class ConfigDBClient:
             NotFoundError: The definition does not exist.
             ConflictError: The component already contains a definition with the same name.
         """
-        self._connection.require_updates(f"move definition {definition_id} to component {component_id}")
+        self._require_updates(f"move definition {definition_id} to component {component_id}")
         body = json_bodies.encode({"component_id": component_id})
-        self._connection.call(ApiCall("PATCH", f"/resource_definitions/{definition_id}", body, idempotent=True))
+        self._call(ApiCall("PATCH", f"/resource_definitions/{definition_id}", body, idempotent=True))
 
     def delete_definition(self, definition_id: int) -> None:
         """Delete a data source definition and its values in all environments.
 
         A missing definition is not an error. Requires the ``supports_updates`` capability.
         """
-        self._connection.require_updates(f"delete definition {definition_id}")
+        self._require_updates(f"delete definition {definition_id}")
         self._delete(f"/resource_definitions/{definition_id}")
 
     def list_environments(self) -> list[StoredEnvironment]:
         """Return all environments."""
-        return [body.to_environment() for body in self._connection.get("/environments", list[EnvironmentBody])]
+        return [body.to_environment() for body in self._get("/environments", list[EnvironmentBody])]
 
     def list_fuel_environment_ids(self) -> set[int]:
         """Return the IDs of all environments in ConfigDB except 0, which Fuel never uses as an ID."""
         return {environment.id for environment in self.list_environments() if environment.id > 0}
-
-    def get_environment(self, env_id: int) -> StoredEnvironment | None:
-        """Return an environment, or None if it does not exist."""
-        return self._connection.get_environment(env_id)
 
     def create_environment(
         self, env_id: int, component_ids: Sequence[int], level_names: Sequence[str]
@@ -265,7 +236,7 @@ class ConfigDBClient:
         """
         for level in level_names:
             api_paths.quote_segment(level, "the level")
-        environment = self._connection.create(
+        environment = self._create(
             "/environments",
             {"id": env_id, "components": list(component_ids), "hierarchy_levels": list(level_names)},
             lambda body: json_bodies.convert(body, EnvironmentBody).to_environment(is_new=True),
@@ -295,7 +266,7 @@ class ConfigDBClient:
         Components that other clients add at the same time are preserved.
         """
         action = f"add component {component_id} to environment {environment.id}"
-        self._connection.require_updates(action)
+        self._require_updates(action)
 
         def build_patch(current: StoredEnvironment) -> dict[str, Json] | None:
             return None if component_id in current.components else {"components": [*current.components, component_id]}
@@ -311,7 +282,7 @@ class ConfigDBClient:
         delete its documents.
         """
         action = f"change the levels of environment {environment.id} to {list(level_names)}"
-        self._connection.require_updates(action)
+        self._require_updates(action)
         for level in level_names:
             api_paths.quote_segment(level, "the level")
 
@@ -338,7 +309,7 @@ class ConfigDBClient:
             )
         segment = api_paths.quote_segment(level_name, "the level")
         path = f"{api_paths.build_environment_path(env_id)}/hierarchy_levels/{segment}"
-        return self._connection.get(path, HierarchyLevel).values
+        return self._get(path, HierarchyLevel).values
 
     # Documents: values and overrides
 
@@ -362,8 +333,8 @@ class ConfigDBClient:
     ) -> tuple[dict[str, Json], str | None]:
         """Return a document and its ETag, if the server sends one. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
         path = api_paths.build_document_path(env_id, levels, definition_id, kind)
-        with self._connection.explain_missing_names(env_id, levels, definition_id):
-            return self._connection.get_document(path, partial(self._documents.loads, (definition_id, kind)))
+        with self._explain_missing_names(env_id, levels, definition_id):
+            return self._get_document(path, partial(self._documents.loads, (definition_id, kind)))
 
     def hash_document(self, document: Document) -> str:
         """Hash a document like ``jsonvalues.hash_document``, reusing cached digests of identical blocks."""
@@ -415,8 +386,8 @@ class ConfigDBClient:
             is_applied=is_stored,
             confidential=True,
         )
-        with self._connection.explain_missing_names(env_id, levels, definition_id):
-            self._connection.call(call)
+        with self._explain_missing_names(env_id, levels, definition_id):
+            self._call(call)
 
     put_values = partialmethod(put_document, kind=VALUES)
     put_overrides = partialmethod(put_document, kind=OVERRIDES)
@@ -425,8 +396,8 @@ class ConfigDBClient:
         """Return each top-level key's effective value and the level that supplies it (``/`` or ``/nodes/46/``)."""
         if self.get_capabilities().supports_lookup:
             path = api_paths.build_document_path(env_id, levels, definition_id, "values?effective&show_lookup")
-            with self._connection.explain_missing_names(env_id, levels, definition_id):
-                return self._connection.get(path, LookupResult, retry_on_conflict=True)
+            with self._explain_missing_names(env_id, levels, definition_id):
+                return self._get(path, LookupResult, retry_on_conflict=True)
         return level_merge.merge_with_origins(
             (
                 format_level_path(level_path),
@@ -444,8 +415,8 @@ class ConfigDBClient:
         if not self.get_capabilities().supports_etags:
             return None
         path = f"{api_paths.build_environment_path(env_id)}/{api_paths.build_level_path(levels)}etags"
-        with self._connection.explain_missing_names(env_id, levels, None):
-            return self._connection.get(path, EtagsByDefinition)
+        with self._explain_missing_names(env_id, levels, None):
+            return self._get(path, EtagsByDefinition)
 
     def get_revision(self, env_id: int, run_id: str | None = None, since: int = 0) -> Revision | None:
         """Return an environment's revision, which counts the writes to its documents.
@@ -478,7 +449,7 @@ class ConfigDBClient:
         if not self.keeps_versions:
             return None
         try:
-            return self._connection.get(f"{api_paths.build_environment_path(env_id)}/revision{query}", response_type)
+            return self._get(f"{api_paths.build_environment_path(env_id)}/revision{query}", response_type)
         except NotFoundError:
             return None
 
@@ -491,25 +462,25 @@ class ConfigDBClient:
 
     def list_versions(self, env_id: int, levels: LevelPath, definition_id: int, kind: str) -> list[DocumentVersion]:
         """Return the stored versions of a document, newest first. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
-        self._connection.require_history()
+        self._require_history()
         path = f"{api_paths.build_document_path(env_id, levels, definition_id, kind)}/history"
-        with self._connection.explain_missing_names(env_id, levels, definition_id):
-            return self._connection.get(path, list[DocumentVersion])
+        with self._explain_missing_names(env_id, levels, definition_id):
+            return self._get(path, list[DocumentVersion])
 
     def get_version(
         self, env_id: int, levels: LevelPath, definition_id: int, kind: str, version_number: int
     ) -> dict[str, Json]:
         """Return one version of a document. Raises ``NotFoundError`` if the server does not have it."""
-        self._connection.require_history()
+        self._require_history()
         path = f"{api_paths.build_document_path(env_id, levels, definition_id, kind)}?version={version_number}"
-        document, _ = self._connection.get_document(path, jsonvalues.loads)
+        document, _ = self._get_document(path, jsonvalues.loads)
         return document
 
     def list_overrides(self, env_id: int) -> list[OverrideSummary]:
         """Return the level, author and time of every non-empty overrides document of an environment."""
-        self._connection.require_history()
+        self._require_history()
         try:
-            return self._connection.get(f"{api_paths.build_environment_path(env_id)}/overrides", list[OverrideSummary])
+            return self._get(f"{api_paths.build_environment_path(env_id)}/overrides", list[OverrideSummary])
         except NotFoundError as error:
             raise UnknownNameError(
                 f"environment {env_id} does not exist", hint="check --env and --configdb", request_id=error.request_id
@@ -517,7 +488,7 @@ class ConfigDBClient:
 
     def _delete(self, path: str, *, idempotent: bool = True) -> None:
         """Send a DELETE request. It is not an error if the object does not exist."""
-        self._connection.call(ApiCall("DELETE", path, idempotent=idempotent, accept=frozenset({404})))
+        self._call(ApiCall("DELETE", path, idempotent=idempotent, accept=frozenset({404})))
 
     def _patch_environment(
         self, env_id: int, build_patch: Callable[[StoredEnvironment], dict[str, Json] | None], action: str
@@ -535,9 +506,7 @@ class ConfigDBClient:
             if body is None:
                 return current
             try:
-                self._connection.call(
-                    ApiCall("PATCH", api_paths.build_environment_path(env_id), json_bodies.encode(body))
-                )
+                self._call(ApiCall("PATCH", api_paths.build_environment_path(env_id), json_bodies.encode(body)))
             except ConnectionLostError, ConflictError:
                 continue
         raise ConcurrentChangeError(f"cannot {action}: other clients keep changing the environment")

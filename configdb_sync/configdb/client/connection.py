@@ -31,8 +31,8 @@ from configdb_sync.infrastructure.http.transport import HttpRequest, HttpRespons
 _EMBEDDED_SERVER_HEADER = re.compile(r"configdb-sync/\S")
 
 
-class ServerConnection:
-    """A thread-safe connection to one ConfigDB server, which detects and caches the server's capabilities."""
+class BaseClient:
+    """Sends the requests of a ``ConfigDBClient``, and detects and caches the server's capabilities. Thread-safe."""
 
     def __init__(self, session: ApiSession) -> None:
         self.base_url = session.base_url
@@ -52,7 +52,7 @@ class ServerConnection:
         with self._detection_lock:
             if self._capabilities is None:
                 # Every ConfigDB serves this list, and the embedded server identifies itself in the response.
-                self.get("/components", list[Component])
+                self._get("/components", list[Component])
             if self._capabilities is None:
                 self._capabilities = self._detect_capabilities()
             return self._capabilities
@@ -67,10 +67,10 @@ class ServerConnection:
         if not capabilities.supports_updates:
             # tuning-box 0.1.0 is detected by a missing route. Unrelated web servers lack the route too, so confirm that
             # this server is a ConfigDB.
-            self.get("/components", list[Component])
+            self._get("/components", list[Component])
         return capabilities
 
-    def require_updates(self, action: str) -> None:
+    def _require_updates(self, action: str) -> None:
         """Raise ``UnsupportedError`` if the server cannot modify existing components or environments.
 
         ``action`` describes the operation for the error message, for example ``delete definition 5``.
@@ -83,7 +83,7 @@ class ServerConnection:
                 hint="create all components and environments before the first sync, or use the embedded server",
             )
 
-    def require_history(self) -> None:
+    def _require_history(self) -> None:
         """Raise ``UnsupportedError`` if the server does not keep versions."""
         capabilities = self.get_capabilities()
         if not capabilities.supports_history:
@@ -94,7 +94,7 @@ class ServerConnection:
                 " with any server",
             )
 
-    def call(self, call: ApiCall) -> HttpResponse:
+    def _call(self, call: ApiCall) -> HttpResponse:
         """Send a request with ``ApiSession.call``.
 
         If the response comes from the embedded ConfigDB server, that server's known capabilities are cached.
@@ -105,17 +105,17 @@ class ServerConnection:
             self._capabilities = EMBEDDED
         return response
 
-    def get[T](self, path: str, response_type: type[T], *, retry_on_conflict: bool = False) -> T:
+    def _get[T](self, path: str, response_type: type[T], *, retry_on_conflict: bool = False) -> T:
         """GET a path and convert the response to ``response_type``."""
         call = ApiCall(
             "GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=retry_on_conflict
         )
-        return self._convert_response(call, self.call(call), response_type)
+        return self._convert_response(call, self._call(call), response_type)
 
-    def get_document(self, path: str, loads: Callable[[bytes], Json]) -> tuple[dict[str, Json], str | None]:
+    def _get_document(self, path: str, loads: Callable[[bytes], Json]) -> tuple[dict[str, Json], str | None]:
         """GET a document and parse it with ``loads``. Return the document and its ETag, if any."""
         call = ApiCall("GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=True)
-        response = self.call(call)
+        response = self._call(call)
         document = self._session.parse_response(call, response, parse_document, loads)
         etag = response.headers.get("etag")
         if etag is None and self._capabilities is not None and self._capabilities.supports_etags:
@@ -124,7 +124,7 @@ class ServerConnection:
             etag = f'"{hash_document(document)}"'
         return document, etag
 
-    def create[T](
+    def _create[T](
         self, path: str, body: dict[str, Json], parse: Callable[[Json], T], find_existing: Callable[[], T | None]
     ) -> T:
         """POST ``body`` and return the new object.
@@ -140,14 +140,14 @@ class ServerConnection:
             return existing_object is not None
 
         call = ApiCall("POST", path, json_bodies.encode(body), creates=True, is_applied=object_exists)
-        response = self.call(call)
+        response = self._call(call)
         return self._session.parse_response(call, response, parse) if existing_object is None else existing_object
 
     def get_environment(self, env_id: int) -> StoredEnvironment | None:
         """Return an environment, or None if it does not exist."""
         path = api_paths.build_environment_path(env_id)
         try:
-            body = self.get(path, EnvironmentBody)
+            body = self._get(path, EnvironmentBody)
         except NotFoundError:
             return None
         if body.id != env_id:
@@ -158,7 +158,7 @@ class ServerConnection:
         return body.to_environment()
 
     @contextmanager
-    def explain_missing_names(self, env_id: int, levels: LevelPath, definition_id: int | None) -> Iterator[None]:
+    def _explain_missing_names(self, env_id: int, levels: LevelPath, definition_id: int | None) -> Iterator[None]:
         """Convert a 404 into an ``UnknownNameError`` that identifies the missing environment, level or data source."""
         try:
             yield

@@ -218,7 +218,7 @@ def test_concurrent_writes_to_nodes_of_a_new_rack_need_no_retry(
     client: ConfigDBClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """If they overlapped, tuning-box would find SQLite locked, or store the rack twice in PostgreSQL."""
-    monkeypatch.setattr(client._connection._session, "_policy", NO_RETRIES)
+    monkeypatch.setattr(client._session, "_policy", NO_RETRIES)
     env_id = next(_UNIQUE_IDS)
     component = client.create_component(f"component-{env_id}", [f"globals-{env_id}"])
     client.create_environment(env_id, [component.id], ["racks", "nodes"])

@@ -50,7 +50,7 @@ def upgrade_server(cloud: Cloud) -> None:
         environment = require_environment(client, cloud.environment_id)
         ids = [component.id for component in client.list_components() if not environment.has_extra_component(component)]
         body = json.dumps({"components": ids}).encode()
-        client._connection.call(ApiCall("PATCH", f"/environments/{environment.id}", body))
+        client._call(ApiCall("PATCH", f"/environments/{environment.id}", body))
 
 
 def assert_overrides_apply_and_end(fuel: Fuel) -> None:
