@@ -23,7 +23,6 @@ from configdb_sync.configdb.client.model import (
     ChangeAuthor,
     Component,
     Definition,
-    DefinitionRevisions,
     DocumentVersion,
     EnvironmentBody,
     Etags,
@@ -32,6 +31,7 @@ from configdb_sync.configdb.client.model import (
     LookupResult,
     OverrideSummary,
     Revision,
+    RevisionResponse,
     StoredEnvironment,
 )
 from configdb_sync.errors import (
@@ -442,7 +442,7 @@ class ConfigDBClient(BaseClient):
         omitted. Returns None if the environment does not exist or the server, such as tuning-box, does not provide
         revisions.
         """
-        revisions = self._fetch_revision(env_id, DefinitionRevisions)
+        revisions = self._fetch_revision(env_id, RevisionResponse)
         return None if revisions is None else revisions.definitions
 
     def _fetch_revision[T](self, env_id: int, response_type: type[T], query: str = "") -> T | None:

@@ -139,6 +139,7 @@ class DocumentVersion(msgspec.Struct, frozen=True):
 class DefinitionReference(msgspec.Struct, frozen=True):
     """A resource definition that another object refers to."""
 
+    id: int
     name: str
 
 
@@ -150,9 +151,20 @@ class Revision(msgspec.Struct, frozen=True):
     own_writes: int = 0
 
 
-class DefinitionRevisions(msgspec.Struct, frozen=True):
-    """The revision of each data source that has documents, keyed by definition ID."""
+class RevisionResponse(msgspec.Struct, frozen=True):
+    """The write counters of an environment, which let a client detect changes with a single request.
 
+    Attributes:
+        writes: The total number of writes to the environment's documents.
+        last_write: The ID of the most recent write.
+        own_writes: The number of writes that one sync run made after a given write. The ``run`` query parameter
+            identifies the run, and ``since`` identifies the write.
+        definitions: The revision of each resource definition that has been written to, keyed by definition ID.
+    """
+
+    writes: int
+    last_write: int
+    own_writes: int
     definitions: dict[int, str]
 
 
@@ -160,12 +172,15 @@ class OverrideSummary(msgspec.Struct, frozen=True):
     """The latest change to the overrides of one data source at one level path (``/`` or ``/nodes/46/``)."""
 
     resource_definition: DefinitionReference
+    level: str | None
+    level_value: str | None
     level_path: str = msgspec.field(name="place")
     version: int
-    time: str | None = None
+    digest: str
     author: str | None = None
     run: str | None = None
     comment: str | None = None
+    time: str | None = None
 
     @property
     def data_source(self) -> str:

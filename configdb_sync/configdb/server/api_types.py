@@ -3,7 +3,6 @@
 from collections.abc import Iterable
 from typing import Annotated
 
-import msgspec
 from msgspec import UNSET, Meta, Struct, UnsetType
 
 from configdb_sync.basics.common.jsonvalues import Json, is_valid_unicode
@@ -186,45 +185,6 @@ class LevelResponse(Struct):
     environment_id: int
     parent: str | None
     values: list[str]
-
-
-class DefinitionSummary(Struct):
-    """The ID and name of a resource definition."""
-
-    id: int
-    name: str
-
-
-class RevisionResponse(Struct):
-    """The write counters of an environment, which let a client detect changes with a single request.
-
-    Attributes:
-        writes: The total number of writes to the environment's documents.
-        last_write: The ID of the most recent write.
-        own_writes: The number of writes that one sync run made after a given write. The ``run`` query parameter
-            identifies the run, and ``since`` identifies the write.
-        definitions: The revision of each resource definition that has been written to, keyed by definition ID.
-    """
-
-    writes: int
-    last_write: int
-    own_writes: int
-    definitions: dict[int, str]
-
-
-class OverridesResponse(Struct):
-    """The overrides of one data source at one level, with their latest change."""
-
-    resource_definition: DefinitionSummary
-    level: str | None
-    level_value: str | None
-    level_path: str = msgspec.field(name="place")
-    version: int
-    digest: str
-    author: str | None
-    run: str | None
-    comment: str | None
-    time: str | None
 
 
 class ErrorResponse(Struct):

@@ -11,8 +11,8 @@ from configdb_sync.basics.common.names import (
     format_bookkeeping_component_name,
     format_level_path,
 )
+from configdb_sync.configdb.client.model import DefinitionReference, OverrideSummary
 from configdb_sync.configdb.server import schema
-from configdb_sync.configdb.server.api_types import DefinitionSummary, OverridesResponse
 from configdb_sync.configdb.server.documents import format_timestamp
 from configdb_sync.configdb.server.environments import get_environment
 from configdb_sync.configdb.server.messages import ConfigDBRequest
@@ -29,7 +29,7 @@ def list_overrides(request: ConfigDBRequest, environment_id: int) -> ApiResponse
     return json_response(request.query(lambda connection: _fetch_overrides(connection, environment_id)))
 
 
-def _fetch_overrides(connection: Connection, environment_id: int) -> list[OverridesResponse]:
+def _fetch_overrides(connection: Connection, environment_id: int) -> list[OverrideSummary]:
     level_names = get_environment(connection, environment_id).hierarchy_levels
     depths_by_level = {name: depth for depth, name in enumerate(["", *level_names])}
     rows = sorted(
@@ -37,8 +37,8 @@ def _fetch_overrides(connection: Connection, environment_id: int) -> list[Overri
         key=lambda row: (row.definition_id, depths_by_level.get(row.level, len(depths_by_level)), row.level_value),
     )
     return [
-        OverridesResponse(
-            resource_definition=DefinitionSummary(row.definition_id, row.name),
+        OverrideSummary(
+            resource_definition=DefinitionReference(row.definition_id, row.name),
             level=row.level or None,
             level_value=row.level_value or None,
             level_path=format_level_path([(row.level, row.level_value)] if row.level else []),

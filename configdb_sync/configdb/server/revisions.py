@@ -6,7 +6,7 @@ from typing import Any
 
 from sqlalchemy import Connection, bindparam, case, func, select
 
-from configdb_sync.configdb.server.api_types import RevisionResponse
+from configdb_sync.configdb.client.model import RevisionResponse
 from configdb_sync.configdb.server.environments import get_environment
 from configdb_sync.configdb.server.messages import ConfigDBRequest
 from configdb_sync.configdb.server.schema import documents, versions
