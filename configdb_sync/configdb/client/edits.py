@@ -61,7 +61,10 @@ def set_value(document: Document, path: KeyPath, value: Json) -> dict[str, Json]
 def remove_key(document: Document, path: KeyPath) -> dict[str, Json]:
     """Return a copy of ``document`` without the key at ``path``. Raises ``NoSuchKeyError`` if it does not exist."""
     get_value(document, path)  # raises if the key does not exist
-    return dict(_remove_nested(document, path))
+    parent_path, key = path[:-1], path[-1]
+    parent = get_value(dict(document), parent_path).copy()
+    del parent[int(key) if isinstance(parent, list) else key]
+    return set_value(document, parent_path, parent)
 
 
 def replace_blocks(document: Document, blocks: Mapping[str, JsonOrAbsent]) -> dict[str, Json]:
@@ -83,18 +86,6 @@ def _set_nested(block: Json, subpath: KeyPath, value: Json, path: KeyPath) -> Js
     raise NoSuchKeyError(
         f"cannot set {format_key(path)}: {format_key(parent_path)} is {description}", hint=_build_key_hint(block)
     )
-
-
-def _remove_nested(container: Json, path: KeyPath) -> Json:
-    """Return a copy of a mapping or list without the item at ``path``, which must exist."""
-    key, subpath = path[0], path[1:]
-    if isinstance(container, dict):
-        if subpath:
-            return {**container, key: _remove_nested(container[key], subpath)}
-        return {other_key: value for other_key, value in container.items() if other_key != key}
-    index = int(key)
-    replacement = [_remove_nested(container[index], subpath)] if subpath else []
-    return [*container[:index], *replacement, *container[index + 1 :]]
 
 
 def _parse_index(items: list[Json], key: str) -> int | None:
