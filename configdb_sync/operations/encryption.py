@@ -49,13 +49,13 @@ class _EncryptableDatabase:
     @property
     def url_without_keys(self) -> sa.URL:
         """The URL without the key file."""
-        url, _ = split_key_file(parse_database_url(self.url, self.kind.description))
+        url, _ = split_key_file(parse_database_url(self.url, self.kind.tables.description))
         return url
 
     @property
     def exists(self) -> bool:
         """Whether the database has been created. Raises ``StateError`` if its file was deleted or emptied."""
-        return has_database(self.url_without_keys, self.kind.description)
+        return has_database(self.url_without_keys, self.kind.tables.description)
 
 
 @dataclass(frozen=True)
@@ -102,7 +102,7 @@ def add_key(key_file: Path | None) -> str:
 def get_key_usage(state: EncryptableState) -> KeyUsage:
     """Return the keys and the number of values that each one encrypts. This works even if a key is missing."""
     keys = () if state.key_file is None else keyring.read_key_file(state.key_file.absolute())
-    value_counts = {info.kind.description: _count_values(info) for info in state.iter_existing_databases()}
+    value_counts = {info.kind.tables.description: _count_values(info) for info in state.iter_existing_databases()}
     return KeyUsage(tuple(key.id for key in keys), value_counts)
 
 
@@ -125,7 +125,7 @@ def convert_databases(state: EncryptableState, *, decrypt: bool = False) -> Iter
     for database_info in state.iter_existing_databases():
         with closing(database_info.kind.open(database_info.url)) as database:
             result = conversion.convert_database(database, database_info.kind.tables, decrypt=decrypt)
-        yield database_info.kind.description, result
+        yield database_info.kind.tables.description, result
 
 
 def drop_key(state: EncryptableState, key_id: str, *, force: bool = False) -> Path:
@@ -163,8 +163,8 @@ def _check_uses_key_file(
     if not any(value_counts.get(key_id) for key_id in key_ids):
         problem = "has no data that is encrypted with this key file" if database_info.exists else "does not exist"
         raise StateError(
-            f"{database_info.kind.description} {redact_database_url(database_info.url_without_keys)} {problem}. This"
-            " may be the wrong database, so the key was not dropped",
+            f"{database_info.kind.tables.description} {redact_database_url(database_info.url_without_keys)} {problem}."
+            " This may be the wrong database, so the key was not dropped",
             hint="check `state`, `database` and `configdb_database`; if they are right, pass `force` to drop the"
             " key anyway",
         )
@@ -178,7 +178,7 @@ def _lock_and_check_key_unused(database_info: _EncryptableDatabase, key: keyring
             with database.transaction() as connection:
                 if not conversion.is_key_unused(connection, database_info.kind.tables, key):
                     raise StateError(
-                        f"{database_info.kind.description} still has data encrypted with key {key.id}",
+                        f"{database_info.kind.tables.description} still has data encrypted with key {key.id}",
                         hint="run `configdb-sync admin encryption convert` first",
                     )
                 yield
@@ -192,7 +192,7 @@ def _count_values(database_info: _EncryptableDatabase) -> Mapping[str | None, in
     The database is neither created nor migrated, so the keys themselves are not required.
     """
     url = database_info.url_without_keys.render_as_string(hide_password=False)
-    with closing(Database(url, description=database_info.kind.description)) as database:
+    with closing(Database(url, description=database_info.kind.tables.description)) as database:
         return conversion.count_values_by_key(database, database_info.kind.tables)
 
 

@@ -137,6 +137,7 @@ def _update_block_references(connection: Connection, old_address: str, new_addre
 
 
 SCHEMA = TableSet(
+    description="the ConfigDB database",
     migrations_directory=Path(__file__).parent / "migrations",
     head="v0001",
     version_table="configdb_schema",
@@ -153,9 +154,7 @@ SCHEMA = TableSet(
 
 def open_configdb(url: str, *, connections: int = 8) -> Database:
     """Open and migrate the database. Raises ``StateError`` if it cannot be used."""
-    return open_and_migrate(
-        url, SCHEMA, description="the ConfigDB database", connections=connections, error_factory=_build_outage_error
-    )
+    return open_and_migrate(url, SCHEMA, connections=connections, error_factory=_build_outage_error)
 
 
 @dataclass(eq=False)

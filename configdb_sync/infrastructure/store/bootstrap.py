@@ -32,11 +32,13 @@ class TableSet:
     """A group of tables with its own migrations.
 
     Attributes:
+        description: What messages call a database with these tables.
         head: The newest Alembic revision.
         version_table: The name of the table that stores the database's current revision.
         encrypted_tables: The tables with columns that can be encrypted.
     """
 
+    description: str
     migrations_directory: Path
     head: str
     version_table: str
@@ -48,26 +50,19 @@ class TableSet:
         return StoredFormat("the database", int(self.head.removeprefix("v")))
 
 
-STORE_TABLES = TableSet(_MIGRATIONS, "v0009", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
+STORE_TABLES = TableSet("the state database", _MIGRATIONS, "v0009", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
 """The tables of the state database."""
 
 
 def open_store(url: str, *, connections: int = 8, error_factory: Callable[[], Exception] | None = None) -> Database:
     """Open and migrate the state database. See ``open_and_migrate``."""
-    return open_and_migrate(
-        url,
-        STORE_TABLES,
-        description="the state database",
-        connections=connections,
-        error_factory=error_factory,
-    )
+    return open_and_migrate(url, STORE_TABLES, connections=connections, error_factory=error_factory)
 
 
 def open_and_migrate(
     url: str,
     tables: TableSet,
     *,
-    description: str,
     connections: int = 8,
     error_factory: Callable[[], Exception] | None = None,
     is_converting: bool = False,
@@ -82,7 +77,7 @@ def open_and_migrate(
         StateError: The database is unreachable, was created by a newer version, or is encrypted with a missing key.
         SettingsError: The key file is unusable.
     """
-    database = Database(url, description=description, connections=connections)
+    database = Database(url, description=tables.description, connections=connections)
     try:
         _migrate(database, tables)
         if tables.encrypted_tables:
@@ -152,7 +147,7 @@ def _migrate(database: Database, tables: TableSet) -> None:
 
     def upgrade_if_needed() -> None:
         with database.connect() as connection:
-            if read_revision(connection, tables, database.description) == tables.head:
+            if read_revision(connection, tables) == tables.head:
                 return
         with _lock_sqlite_and_enable_wal(database), database.transaction() as connection:
             if database.is_postgresql:
@@ -160,7 +155,7 @@ def _migrate(database: Database, tables: TableSet) -> None:
                 COMMITS.create(connection, checkfirst=True)
             state = encryption.read_encryption_state(connection, tables.version_table)
             encryption.configure_cipher(database.cipher, state)  # A migration may rewrite encrypted columns.
-            _run_alembic_upgrade(connection, tables, database.description)
+            _run_alembic_upgrade(connection, tables)
             if state is not None:
                 for table in tables.encrypted_tables:
                     encryption.create_triggers(connection, table, encrypted=state.encrypted)
@@ -173,7 +168,7 @@ def _migrate(database: Database, tables: TableSet) -> None:
         raise StateError(f"cannot use {database.description} {url}: {reason}", hint="check the database URL") from error
 
 
-def read_revision(connection: Connection, tables: TableSet, description: str) -> str | None:
+def read_revision(connection: Connection, tables: TableSet) -> str | None:
     """Return the tables' revision, or None if they are not completely created. Raises ``NewerFormatError``."""
     inspector = sa.inspect(connection)
     if not inspector.has_table(tables.version_table):
@@ -183,7 +178,7 @@ def read_revision(connection: Connection, tables: TableSet, description: str) ->
     query = sa.select(sa.column("version_num", sa.Text)).select_from(sa.table(tables.version_table))
     revision: str | None = connection.execute(query).scalar()
     if match := _REVISION.fullmatch(revision or ""):
-        tables.stored_format.check_version(int(match[1]), description)
+        tables.stored_format.check_version(int(match[1]), tables.description)
     return revision
 
 
@@ -204,7 +199,7 @@ def _lock_sqlite_and_enable_wal(database: Database) -> Iterator[None]:
         os.close(lock_descriptor)
 
 
-def _run_alembic_upgrade(connection: Connection, tables: TableSet, description: str) -> None:
+def _run_alembic_upgrade(connection: Connection, tables: TableSet) -> None:
     alembic_config = config.Config()
     alembic_config.set_main_option("path_separator", "os")
     alembic_config.set_main_option("script_location", str(_MIGRATIONS).replace("%", "%%"))
@@ -216,6 +211,6 @@ def _run_alembic_upgrade(connection: Connection, tables: TableSet, description: 
         command.upgrade(alembic_config, "head")
     except util.CommandError as error:
         raise StateError(
-            f"{description} was created by another version of configdb-sync: {error}",
+            f"{tables.description} was created by another version of configdb-sync: {error}",
             hint="use that version or a newer one",
         ) from error

@@ -93,7 +93,7 @@ def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | N
     def count_values(connection: Connection) -> Counter[str | None]:
         counts: Counter[str | None] = Counter()
         # Only the migrations may still have to create a table. After them, a missing table is damage.
-        is_migrated = read_revision(connection, tables, database.description) == tables.head
+        is_migrated = read_revision(connection, tables) == tables.head
         for table in tables.encrypted_tables:
             exists = is_migrated or sa.inspect(connection).has_table(table.name)
             for column in table.encrypted_columns if exists else ():

@@ -140,7 +140,7 @@ def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupM
     database_paths = {
         name: source
         for name, source in state_files.databases.items()
-        if has_database(build_sqlite_url(source), _DATABASE_KINDS[name].description)
+        if has_database(build_sqlite_url(source), _DATABASE_KINDS[name].tables.description)
     }
     if not database_paths and not state_files.external_databases:
         raise StateError(
@@ -170,7 +170,7 @@ def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupM
                     verify_database(state_files.build_url(copy_path), kind)
                 except DamagedDatabaseError as error:
                     source_url = build_sqlite_url(database_paths[name])
-                    raise build_damage_error(source_url, kind.description, error.reason) from None
+                    raise build_damage_error(source_url, kind.tables.description, error.reason) from None
             # Unlike a rename, a hard link fails if the target exists.
             os.link(archive_path, path)
             sync_directory(path.parent)

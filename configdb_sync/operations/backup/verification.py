@@ -41,14 +41,13 @@ _RowCheck = Callable[[sa.Table, _Row], bool]
 class DatabaseKind:
     """Describes how to open and verify either the state database or the ConfigDB database."""
 
-    description: str
     tables: TableSet
     metadata: sa.MetaData
     create_row_check: Callable[[], _RowCheck]
 
     def open(self, url: str) -> Database:
         """Open and migrate the database at ``url`` without changing its encryption. See ``open_and_migrate``."""
-        return open_and_migrate(url, self.tables, description=self.description, is_converting=True)
+        return open_and_migrate(url, self.tables, is_converting=True)
 
 
 def _is_state_row_intact(table: sa.Table, row: _Row) -> bool:
@@ -89,10 +88,8 @@ class _ConfigDBRowCheck:
         )
 
 
-STATE_DATABASE = DatabaseKind("the state database", STORE_TABLES, schema.metadata, lambda: _is_state_row_intact)
-CONFIGDB_DATABASE = DatabaseKind(
-    "the ConfigDB database", configdb_schema.SCHEMA, configdb_schema.metadata, _ConfigDBRowCheck
-)
+STATE_DATABASE = DatabaseKind(STORE_TABLES, schema.metadata, lambda: _is_state_row_intact)
+CONFIGDB_DATABASE = DatabaseKind(configdb_schema.SCHEMA, configdb_schema.metadata, _ConfigDBRowCheck)
 
 
 def verify_database(url: str, kind: DatabaseKind, *, needs_space: bool = False) -> None:
@@ -106,20 +103,20 @@ def verify_database(url: str, kind: DatabaseKind, *, needs_space: bool = False) 
         EncryptionKeyError: A required encryption key is missing.
         StateError: ``needs_space`` is true, and the database's disk is full.
     """
-    parsed_url = parse_database_url(url, kind.description)
-    if not has_database(parsed_url, kind.description):
+    parsed_url = parse_database_url(url, kind.tables.description)
+    if not has_database(parsed_url, kind.tables.description):
         return
     if parsed_url.get_backend_name() == "sqlite":
-        _verify_pages(parsed_url, kind.description)
+        _verify_pages(parsed_url, kind.tables.description)
     with closing(kind.open(url)) as database:
         if not database.is_postgresql:
             # A corrupt file header can make the database read-only, which can only be detected by trying to write.
             delete_nothing = sa.delete(sa.table(kind.tables.version_table)).where(sa.false())
             database.write(lambda connection: connection.execute(delete_nothing))
         if reason := database.read(lambda connection: _find_damaged_row(connection, kind), snapshot=True):
-            raise build_damage_error(parsed_url, kind.description, reason)
+            raise build_damage_error(parsed_url, kind.tables.description, reason)
         if needs_space and database.check_health() != "ok":
-            raise StateError(f"the disk of {kind.description} is full", hint=FULL_DISK_HINT, is_disk_full=True)
+            raise StateError(f"the disk of {kind.tables.description} is full", hint=FULL_DISK_HINT, is_disk_full=True)
 
 
 def _verify_pages(url: sa.URL, description: str) -> None:

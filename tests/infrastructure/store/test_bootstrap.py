@@ -68,18 +68,18 @@ def test_older_revision_is_upgraded(url: str, tmp_path: Path) -> None:
     def add_migration(revision: str, previous_revision: str | None, statement: str) -> TableSet:
         text = MIGRATION.format(revision=revision, previous_revision=previous_revision, statement=statement)
         (directory / "versions" / f"{revision}.py").write_text(text)
-        return TableSet(directory, revision, "test_schema")
+        return TableSet("the test database", directory, revision, "test_schema")
 
     first_tables = add_migration("v0001", None, "CREATE TABLE things (name TEXT)")
     with (
-        closing(open_and_migrate(url, first_tables, description="the test database")) as database,
+        closing(open_and_migrate(url, first_tables)) as database,
         database.transaction() as connection,
     ):
         connection.exec_driver_sql("INSERT INTO things VALUES ('one')")
     second_tables = add_migration("v0002", "v0001", "ALTER TABLE things ADD COLUMN size INTEGER DEFAULT 3")
     for _ in range(2):
         with (
-            closing(open_and_migrate(url, second_tables, description="the test database")) as database,
+            closing(open_and_migrate(url, second_tables)) as database,
             database.connect() as connection,
         ):
             assert connection.execute(sa.text("SELECT name, size FROM things")).all() == [("one", 3)]

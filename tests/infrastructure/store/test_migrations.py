@@ -55,7 +55,7 @@ def describe_tables(connection: sa.Connection) -> dict[str, dict[str, Any]]:
 )
 def test_migrations_create_the_declared_tables(store_url: str, tables: TableSet, metadata: sa.MetaData) -> None:
     with (
-        closing(open_and_migrate(store_url, tables, description="the database")) as database,
+        closing(open_and_migrate(store_url, tables)) as database,
         database.transaction() as connection,
     ):
         migrated = describe_tables(connection)
