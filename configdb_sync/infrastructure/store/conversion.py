@@ -89,28 +89,28 @@ def count_values_by_key(database: Database, tables: TableSet) -> Mapping[str | N
 
     The database need not be migrated. Raises ``NewerFormatError``.
     """
+    return database.read(lambda connection: _count_values(connection, tables), snapshot=True)
 
-    def count_values(connection: Connection) -> Counter[str | None]:
-        counts: Counter[str | None] = Counter()
-        # Only the migrations may still have to create a table. After them, a missing table is damage.
-        is_migrated = read_revision(connection, tables) == tables.head
-        for table in tables.encrypted_tables:
-            exists = is_migrated or sa.inspect(connection).has_table(table.name)
-            for column in table.encrypted_columns if exists else ():
-                prefix_expression = select_prefix(column)
-                query = (
-                    sa.select(prefix_expression.label("prefix"), sa.func.count())
-                    .where(column.is_not(None))
-                    .group_by("prefix")
-                )
-                for prefix, count in connection.execute(query):
-                    counts[parse_key_id(prefix)] += count
-        state = encryption.read_encryption_state(connection, tables.version_table)
-        if state is not None and state.encrypted:
-            counts[state.key_id] += 0  # list the active key even if it has encrypted nothing yet
-        return counts
 
-    return database.read(count_values, snapshot=True)
+def _count_values(connection: Connection, tables: TableSet) -> Counter[str | None]:
+    counts: Counter[str | None] = Counter()
+    # Only the migrations may still have to create a table. After them, a missing table is damage.
+    is_migrated = read_revision(connection, tables) == tables.head
+    for table in tables.encrypted_tables:
+        exists = is_migrated or sa.inspect(connection).has_table(table.name)
+        for column in table.encrypted_columns if exists else ():
+            prefix_expression = select_prefix(column)
+            query = (
+                sa.select(prefix_expression.label("prefix"), sa.func.count())
+                .where(column.is_not(None))
+                .group_by("prefix")
+            )
+            for prefix, count in connection.execute(query):
+                counts[parse_key_id(prefix)] += count
+    state = encryption.read_encryption_state(connection, tables.version_table)
+    if state is not None and state.encrypted:
+        counts[state.key_id] += 0  # list the active key even if it has encrypted nothing yet
+    return counts
 
 
 def is_key_unused(connection: Connection, tables: TableSet, key: EncryptionKey) -> bool:
@@ -118,19 +118,7 @@ def is_key_unused(connection: Connection, tables: TableSet, key: EncryptionKey) 
     if connection.dialect.name == "postgresql":
         table_names = ", ".join(table.name for table in tables.encrypted_tables)
         connection.exec_driver_sql(f"LOCK TABLE {table_names} IN SHARE ROW EXCLUSIVE MODE")
-    state = encryption.read_encryption_state(connection, tables.version_table)
-    if state is not None and state.encrypted and state.key_id == key.id:
-        return False
-    return not any(
-        connection.execute(
-            sa.select(sa.literal(1))
-            .select_from(table.table)
-            .where(select_prefix(column) == get_ciphertext_prefix(column, key))
-            .limit(1)
-        ).first()
-        for table in tables.encrypted_tables
-        for column in table.encrypted_columns
-    )
+    return key.id not in _count_values(connection, tables)
 
 
 def _convert_table(database: Database, table: EncryptedTable, key: EncryptionKey | None) -> int:
