@@ -6,8 +6,8 @@ remaining nodes.
 
 import socket
 import threading
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, fields, replace
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, fields, replace
 from datetime import UTC, datetime
 from typing import Any, Self
 
@@ -331,22 +331,6 @@ class StoredRun(RunInfo):
         return None if self.finished is None else (self.finished - self.started).total_seconds()
 
 
-@dataclass(frozen=True)
-class LocalProcesses:
-    """The processes of this host."""
-
-    host: str = field(default_factory=socket.gethostname)
-    exists: Callable[[int], bool] = process_exists
-
-    def may_be_running(self, host: str, pid: int) -> bool:
-        """Return whether a process may still be running.
-
-        Always returns True for a process on another host, which cannot be inspected. The caller must then check whether
-        the process still holds its database lock (lease).
-        """
-        return host != self.host or self.exists(pid)
-
-
 @cache_statement
 def _select_recent_runs(environment_id: int | None, limit: int) -> sa.Select[*tuple[Any, ...]]:
     query = sa.select(RUNS).order_by(RUNS.c.number.desc(), RUNS.c.id).limit(limit)
@@ -378,10 +362,9 @@ class RunStore:
     reported as dead.
     """
 
-    def __init__(self, database: Database, clock: Clock, processes: LocalProcesses | None = None) -> None:
+    def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
         self._clock = clock
-        self._processes = processes or LocalProcesses()
 
     def list_recent(
         self,
@@ -550,7 +533,8 @@ class RunStore:
     def _row_to_run(self, row: Row[Any], lease_holders: frozenset[str]) -> StoredRun:
         values = row._asdict()
         if values["outcome"] is None:
-            is_running = row.id in lease_holders and self._processes.may_be_running(row.host, row.pid)
+            # A process on another host cannot be inspected, so only its lease shows whether it is running.
+            is_running = row.id in lease_holders and (row.host != socket.gethostname() or process_exists(row.pid))
             values["outcome"] = RUNNING if is_running else DIED
         for name in ("started", "finished"):
             values[name] = None if values[name] is None else datetime.fromtimestamp(values[name], UTC)

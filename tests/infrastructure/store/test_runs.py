@@ -20,7 +20,6 @@ from configdb_sync.infrastructure.store.records import Record, RecordStore
 from configdb_sync.infrastructure.store.runs import (
     DIED,
     RUNNING,
-    LocalProcesses,
     Problem,
     RunInfo,
     RunJournal,
@@ -61,8 +60,10 @@ def begin_run(store_database: Database, clock: ManualClock) -> BeginRun:
 
 
 @pytest.fixture
-def run_store(store_database: Database, clock: ManualClock) -> RunStore:
-    return RunStore(store_database, clock, LocalProcesses(RUN_INFO.host, exists=lambda pid: pid == RUN_INFO.pid))
+def run_store(store_database: Database, clock: ManualClock, monkeypatch: pytest.MonkeyPatch) -> RunStore:
+    monkeypatch.setattr("socket.gethostname", lambda: RUN_INFO.host)
+    monkeypatch.setattr("configdb_sync.infrastructure.store.runs.process_exists", lambda pid: pid == RUN_INFO.pid)
+    return RunStore(store_database, clock)
 
 
 def record_node(journal: RunJournal, node_report: NodeReport) -> None:

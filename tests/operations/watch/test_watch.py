@@ -1,6 +1,7 @@
 """``configdb-sync watch`` finds drift, changes nothing, and does not interfere with runs."""
 
 import os
+import socket
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
@@ -16,7 +17,7 @@ from configdb_sync.errors import UnavailableError
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import Lease, format_lease_name
-from configdb_sync.infrastructure.store.runs import LocalProcesses, RunInfo, RunJournal
+from configdb_sync.infrastructure.store.runs import RunInfo, RunJournal
 from configdb_sync.operations.watch.round import LEASE_NAME
 from tests.operations.watch.conftest import edit_node_file
 from tests.support.command_line import CommandLine, snapshot_contents
@@ -168,7 +169,7 @@ def test_internal_error_is_a_finding_without_its_message(
 @contextmanager
 def simulate_run(database: Database) -> Iterator[None]:
     """Simulate a run that is in progress on environment 5."""
-    host = LocalProcesses().host
+    host = socket.gethostname()
     lease = Lease(database, format_lease_name(5), "req-running", host, SystemClock())
     lease.acquire(0)
     RunJournal(database, RunInfo("req-running", 5, "x", "ann", host, os.getpid()), SystemClock()).begin()
