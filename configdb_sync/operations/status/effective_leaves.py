@@ -56,14 +56,10 @@ def read_levels(
     Raises ``ConfigDBError`` if a request fails.
     """
     stored_levels = []
-    for depth in range(len(levels) + 1):
-        level_path = levels[:depth]
+    for level_path in level_merge.list_merged_levels(levels):
         values = client.get_values(environment_id, level_path, definition_id)
-        stored_levels.append(
-            StoredLevel(
-                format_level_path(level_path), values, client.get_overrides(environment_id, level_path, definition_id)
-            )
-        )
+        overrides = client.get_overrides(environment_id, level_path, definition_id)
+        stored_levels.append(StoredLevel(format_level_path(level_path), values, overrides))
     return stored_levels, client.get_effective(environment_id, levels, definition_id)
 
 

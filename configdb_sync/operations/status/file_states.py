@@ -6,7 +6,6 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.threads import start_thread
 from configdb_sync.configdb.client.model import OverrideSummary
 from configdb_sync.core.overrides.store.storage import OverrideStorage
@@ -16,8 +15,7 @@ from configdb_sync.infrastructure.store.runs import RUNNING
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.findings.model import DIFFERING_FILE_KINDS, Finding
-from configdb_sync.operations.status.documents import DocumentReader
-from configdb_sync.operations.status.history import StatusHistory
+lazy from configdb_sync.operations.status.reader import StatusReader
 
 _LOG = logging.getLogger(__name__)
 MAX_AWAITED_NODES = 50
@@ -48,68 +46,58 @@ class OverrideProgress:
     cache_version: object = None
 
 
-@dataclass(frozen=True)
-class ProgressReader:
-    """Reads the states of an environment's overridden keys.
+def read_progress(reader: StatusReader, matrix: SyncMatrix, matrix_version: object, *, wait: bool) -> OverrideProgress:
+    """Return the overrides and key states. The states are unknown during a sync or if ConfigDB is unavailable.
 
-    This requires reading many documents, so the result is cached until the environment changes.
-
-    A large environment is read in the background, and its states are reported as unknown until they are ready. Set
-    ``always_wait`` to wait for them instead.
+    This requires reading many documents, so the result is cached until the environment changes. Unless ``wait`` is
+    true, a large environment is read in the background, and its states are reported as unknown until they are ready.
     """
-
-    history: StatusHistory
-    documents: DocumentReader
-    clock: Clock
-    always_wait: bool
-
-    def read(self, matrix: SyncMatrix, matrix_version: object) -> OverrideProgress:
-        """Return the overrides and key states. The states are unknown during a sync or if ConfigDB is unavailable."""
-        environment_id, cache = matrix.environment, self.history.progress_cache
-        is_large = len(matrix.rows) > MAX_AWAITED_NODES
+    environment_id, cache = matrix.environment, reader.history.progress_cache
+    is_large = len(matrix.rows) > MAX_AWAITED_NODES
+    try:
+        summaries = _list_summaries(reader, environment_id, is_large=is_large)
+        if matrix.latest_run is not None and matrix.latest_run.outcome == RUNNING:
+            return OverrideProgress(summaries or (), None, summaries)
+        rule_set = OverrideStorage.open(reader.documents.get_client(), environment_id).read_rules()
+        cache_version = (
+            matrix_version,
+            reader.clock.monotonic() // _UNLISTED_CACHE_SECONDS if summaries is None else summaries,
+            rule_set.revision,
+            rule_set.holds,
+            TrackedNodeStore(reader.history.database, environment_id).read_stamp(),
+            [rule.is_expired(reader.history.clock.now()) for rule in rule_set.rules],
+        )
+        key = ("key_states", environment_id)
+        read_states = partial(reader.documents.list_key_states, environment_id)
+        future = cache.get_or_compute(key, cache_version, lambda: start_thread(read_states))
         try:
-            summaries = self._list_summaries(environment_id, is_large=is_large)
-            if matrix.latest_run is not None and matrix.latest_run.outcome == RUNNING:
-                return OverrideProgress(summaries or (), None, summaries)
-            rule_set = OverrideStorage.open(self.documents.get_client(), environment_id).read_rules()
-            cache_version = (
-                matrix_version,
-                self.clock.monotonic() // _UNLISTED_CACHE_SECONDS if summaries is None else summaries,
-                rule_set.revision,
-                rule_set.holds,
-                TrackedNodeStore(self.history.database, environment_id).read_stamp(),
-                [rule.is_expired(self.history.clock.now()) for rule in rule_set.rules],
-            )
-            key = ("key_states", environment_id)
-            read_states = partial(self.documents.list_key_states, environment_id)
-            future = cache.get_or_compute(key, cache_version, lambda: start_thread(read_states))
-            try:
-                key_states = future.result(_BACKGROUND_WAIT_SECONDS if is_large and not self.always_wait else None)
-            except TimeoutError:
-                key_states = None
-            except Exception:
-                cache.discard(key)
-                raise
-            return OverrideProgress(summaries or (), key_states, (cache_version, key_states is None))
-        except NotFoundError:
-            return OverrideProgress(key_states=(), cache_version=())  # ConfigDB does not have the environment.
-        except ConfigDBSyncError as error:
-            _LOG.debug("environment %d: cannot read the overrides: %s", environment_id, error)
-            return OverrideProgress()
+            key_states = future.result(_BACKGROUND_WAIT_SECONDS if is_large and not wait else None)
+        except TimeoutError:
+            key_states = None
+        except Exception:
+            cache.discard(key)
+            raise
+        return OverrideProgress(summaries or (), key_states, (cache_version, key_states is None))
+    except NotFoundError:
+        return OverrideProgress(key_states=(), cache_version=())  # ConfigDB does not have the environment.
+    except ConfigDBSyncError as error:
+        _LOG.debug("environment %d: cannot read the overrides: %s", environment_id, error)
+        return OverrideProgress()
 
-    def _list_summaries(self, environment_id: int, *, is_large: bool) -> list[OverrideSummary] | None:
-        """Return the non-empty override documents, or None if the server cannot list them."""
 
-        def fetch() -> list[OverrideSummary]:
-            return self.documents.get_client().list_overrides(environment_id)
+def _list_summaries(reader: StatusReader, environment_id: int, *, is_large: bool) -> list[OverrideSummary] | None:
+    """Return the non-empty override documents, or None if the server cannot list them."""
 
-        try:
-            if not is_large:
-                return fetch()
-            period = self.clock.monotonic() // _SUMMARY_CACHE_SECONDS
-            return self.history.progress_cache.get_or_compute(("summaries", environment_id), period, fetch)
-        except UnsupportedError:
-            return None
+    def fetch() -> list[OverrideSummary]:
+        return reader.documents.get_client().list_overrides(environment_id)
+
+    try:
+        if not is_large:
+            return fetch()
+        period = reader.clock.monotonic() // _SUMMARY_CACHE_SECONDS
+        return reader.history.progress_cache.get_or_compute(("summaries", environment_id), period, fetch)
+    except UnsupportedError:
+        return None
 
 
 def compute_file_states(

@@ -17,10 +17,10 @@ from configdb_sync.operations.status import overview, queries
 from configdb_sync.operations.status.decision import StatusDecision
 from configdb_sync.operations.status.file_states import (
     FileStates,
-    ProgressReader,
     compute_file_states,
     count_states,
     list_deployments,
+    read_progress,
 )
 from configdb_sync.operations.status.lists import build_next_page_url, paginate
 from configdb_sync.operations.status.parameters import MatrixQuery
@@ -175,8 +175,7 @@ def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False)
     """Return the states of an environment's files. With ``wait``, wait until a large environment has been read."""
     findings = reader.findings.list_open(environment_id)
     owners, matrix, matrix_version = reader.read_matrix(environment_id, findings)
-    progress_reader = ProgressReader(reader.history, reader.documents, reader.clock, wait or reader.always_wait)
-    progress = progress_reader.read(matrix, matrix_version)
+    progress = read_progress(reader, matrix, matrix_version, wait=wait or reader.always_wait)
     addresses = reader.history.get_addresses(environment_id, reader.documents.get_client, matrix_version)
     decision = read_decision(reader.history, environment_id)
     cache_version = (matrix_version, owners, addresses.levels, progress.cache_version, findings, decision)

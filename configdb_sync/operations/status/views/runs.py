@@ -1,6 +1,6 @@
 """An environment's runs, and the result of one run on each node."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from datetime import datetime
 
 import msgspec
@@ -8,7 +8,7 @@ import msgspec
 from configdb_sync.core.sync.report.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.store.records import load_fqdns
-from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
+from configdb_sync.infrastructure.store.runs import StoredRun
 from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.lists import build_next_page_url
 from configdb_sync.operations.status.reader import StatusReader
@@ -94,15 +94,38 @@ def list_runs(reader: StatusReader, environment_id: int, query: NumberedPageQuer
 
 
 def get_run(reader: StatusReader, environment_id: int, run_id: str) -> RunView:
-    """Return one run of an environment."""
+    """Return one run of an environment, with its result on each node."""
     run = _find_run(reader, environment_id, run_id)
     if run is None:
         raise StatusNotFoundError(f"run not found in environment {environment_id}")
     stored_report = reader.history.runs.get_report(run_id)
     report = None if stored_report is None else ReportOutput.from_stored(stored_report["json"], environment_id)
     (run_item,) = _build_run_items(reader, [run])
-    return _build_run_view(
-        run_item, reader.history.runs.list_nodes(run_id), report, load_fqdns(reader.history.database, environment_id)
+    fqdns_by_node = load_fqdns(reader.history.database, environment_id)
+    node_items = [
+        RunNodeItem(
+            node=node.node,
+            fqdn=next(iter(fqdns_by_node.get(node.node, ())), None),
+            outcome=node.outcome,
+            uploads=node.uploads,
+            writes=node.writes,
+            problem_count=node.problems,
+        )
+        for node in reader.history.runs.list_nodes(run_id)
+    ]
+    node_reports = () if report is None else report.nodes
+    return RunView(
+        **msgspec.structs.asdict(run_item),
+        nodes=node_items,
+        fatal_error=None if report is None else report.fatal_error,
+        problems=[problem for node in node_reports for problem in node.problems],
+        unsafe_changes=[
+            UnsafeChangeItem(**msgspec.structs.asdict(change), node=node.node)
+            for node in node_reports
+            for change in node.unsafe_changes
+        ],
+        unsafe_digest=None if report is None else report.unsafe_digest,
+        unattempted_nodes=[] if report is None else report.unattempted_nodes,
     )
 
 
@@ -151,38 +174,4 @@ def _build_run_item(run: StoredRun, failed_node_count: int) -> RunItem:
         problem_count=run.problems,
         transferred_bytes=run.bytes,
         digest=run.digest,
-    )
-
-
-def _build_run_view(
-    run: RunItem,
-    node_results: Sequence[RunNode],
-    report: ReportOutput | None,
-    fqdns_by_node: Mapping[str, Sequence[str]],
-) -> RunView:
-    """Return a run with its result on each node. ``fqdns_by_node`` maps node IDs to their known host names."""
-    node_items = [
-        RunNodeItem(
-            node=node.node,
-            fqdn=next(iter(fqdns_by_node.get(node.node, ())), None),
-            outcome=node.outcome,
-            uploads=node.uploads,
-            writes=node.writes,
-            problem_count=node.problems,
-        )
-        for node in node_results
-    ]
-    node_reports = () if report is None else report.nodes
-    return RunView(
-        **msgspec.structs.asdict(run),
-        nodes=node_items,
-        fatal_error=None if report is None else report.fatal_error,
-        problems=[problem for node in node_reports for problem in node.problems],
-        unsafe_changes=[
-            UnsafeChangeItem(**msgspec.structs.asdict(change), node=node.node)
-            for node in node_reports
-            for change in node.unsafe_changes
-        ],
-        unsafe_digest=None if report is None else report.unsafe_digest,
-        unattempted_nodes=[] if report is None else report.unattempted_nodes,
     )
