@@ -109,9 +109,8 @@ def register(
     ]
     # Another tenant may register the same names concurrently, so count the rows that were really inserted.
     statement = transaction.database.insert(RESOURCES).on_conflict_do_nothing(index_elements=["environment", "name"])
-    old_size = _count_resources(transaction.connection, holding.number)
-    transaction.connection.execute(statement, rows)
-    delta = StatusCounts(_count_resources(transaction.connection, holding.number) - old_size)
+    inserted_rows = transaction.connection.execute(statement.returning(RESOURCES.c.number), rows).all()
+    delta = StatusCounts(len(inserted_rows))
     new_names.sort()
     if delta.size:
         transaction.add_counts(holding, delta)
@@ -134,11 +133,6 @@ def read_owned_definition_ids(
 
 _IN_ENVIRONMENT = RESOURCES.c.environment == sa.bindparam("environment")
 _SELECT_DEFINITIONS = sa.select(RESOURCES.c.name, RESOURCES.c.definition).where(_IN_ENVIRONMENT)
-
-
-def _count_resources(connection: Connection, holding_number: int) -> int:
-    statement = sa.select(sa.func.count()).select_from(RESOURCES).where(RESOURCES.c.holding == holding_number)
-    return int(connection.execute(statement).scalar_one())
 
 
 def set_status(

@@ -23,7 +23,6 @@ from pathlib import Path
 from typing import Any
 
 from cachetools import TTLCache
-from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.private_files import has_trusted_owner
@@ -31,10 +30,9 @@ from configdb_sync.basics.common.threads import start_thread
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import ConfigDBError, SettingsError
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.tenants import queries
 from configdb_sync.tenants.errors import TenantError
 from configdb_sync.tenants.paths import ResourcePath
-from configdb_sync.tenants.rows import derive_status
+from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.status import Status, StatusUpdate
 
 ENTRY_POINT_GROUP = "configdb_sync.status_drivers"
@@ -156,15 +154,10 @@ class SyncDriver(StatusDriver):
         return context.with_status(*statuses.get(context.path.data_source, (None, None)))
 
     def _with_derived_status(self, context: StatusContext) -> StatusContext:
-        path = context.path
-
-        def read_status(connection: Connection) -> StatusUpdate:
-            if path.environment is None:
-                return derive_status(connection, queries.get_tenant(connection, path.tenant))
-            return derive_status(connection, queries.locate(connection, path).holding)
-
+        path, registry = context.path, Registry(self.services.database)
         try:
-            return context.with_status(*self.services.database.read(read_status))
+            owner = registry.get_tenant(path.tenant) if path.environment is None else registry.locate(path).holding
+            return context.with_status(*registry.derive_status(owner))
         except TenantError:
             return context  # The resource was just moved or deleted. This is not a driver failure.
 
