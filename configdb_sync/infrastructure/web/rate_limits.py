@@ -33,33 +33,21 @@ class TokenBuckets:
         self._buckets: LRUCache[str, tuple[float, float]] = LRUCache(max_buckets)
         self._lock = threading.Lock()
 
-    def take(self, name: str) -> None:
-        """Take a token from a bucket, or raise ``HTTPError`` 429 with Retry-After if it is empty."""
+    def take(self, name: str, count: int = 1) -> None:
+        """Take ``count`` tokens (0 or 1) from a bucket, or raise ``HTTPError`` 429 with Retry-After if it is empty."""
         with self._lock:
-            now, token_count = self._refill(name)
-            if token_count >= 1.0:
-                self._buckets[name] = (now, token_count - 1.0)
-                return
-        raise self._build_rate_limit_error(token_count)
+            now = self.clock.monotonic()
+            updated_at, token_count = self._buckets.get(name, (now, self.burst))
+            token_count = min(self.burst, token_count + (now - updated_at) * self.rate)
+            is_empty = token_count < 1.0
+            self._buckets[name] = (now, token_count if is_empty else token_count - count)
+        if is_empty:
+            retry_after = max(1, math.ceil((1.0 - token_count) / self.rate))
+            raise http_error(429, "too many requests; try again later", ("Retry-After", str(retry_after)))
 
     def check(self, name: str) -> None:
         """Raise ``HTTPError`` 429 if a bucket is empty, without taking a token."""
-        with self._lock:
-            _, token_count = self._refill(name)
-        if token_count < 1.0:
-            raise self._build_rate_limit_error(token_count)
-
-    def _refill(self, name: str) -> tuple[float, float]:
-        """Add the tokens earned since the bucket's last use. Return the current time and the number of tokens."""
-        now = self.clock.monotonic()
-        updated_at, token_count = self._buckets.get(name, (now, self.burst))
-        token_count = min(self.burst, token_count + (now - updated_at) * self.rate)
-        self._buckets[name] = (now, token_count)
-        return now, token_count
-
-    def _build_rate_limit_error(self, token_count: float) -> HTTPError:
-        retry_after = max(1, math.ceil((1.0 - token_count) / self.rate))
-        return http_error(429, "too many requests; try again later", ("Retry-After", str(retry_after)))
+        self.take(name, count=0)
 
 
 def create_rate_limiter(clock: Clock, rate: float, burst_seconds: float = 2) -> TokenBuckets | None:
