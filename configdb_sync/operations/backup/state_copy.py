@@ -76,14 +76,12 @@ class StateFiles:
 
     Attributes:
         databases: The SQLite database files.
-        secrets: The token and key files in the state directory.
         external_databases: The URLs, without passwords, of the databases that are not SQLite files.
         key_file: The file with the database encryption keys. It is never backed up.
     """
 
     directory: StateDirectory
     databases: Mapping[str, Path]
-    secrets: Mapping[str, Path]
     external_databases: Mapping[str, str]
     key_file: Path | None = None
 
@@ -118,13 +116,7 @@ def locate_state_files(
             databases[name] = Path(url.database)
         else:
             external_databases[name] = f"{url.get_backend_name()}://{format_hosts(url)}/{url.database or ''}"
-    return StateFiles(
-        state_directory,
-        databases,
-        {name: state_directory.path / name for name in SECRET_NAMES},
-        external_databases,
-        key_file,
-    )
+    return StateFiles(state_directory, databases, external_databases, key_file)
 
 
 def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupManifest:
@@ -240,8 +232,8 @@ def _list_files_with_data(files: StateFiles) -> list[str]:
         if sqlite_copy.has_rows(path, {*_DISPOSABLE_TABLES, _DATABASE_KINDS[name].tables.version_table})
     ]
     if names or files.external_databases:
-        tokens = {name: path for name, path in files.secrets.items() if path != files.directory.mask_key_file}
-        names += [name for name, path in tokens.items() if exists(path) and path.stat().st_size]
+        tokens = [files.directory.path / name for name in SECRET_NAMES if name != files.directory.mask_key_file.name]
+        names += [path.name for path in tokens if exists(path) and path.stat().st_size]
     return names
 
 
@@ -301,7 +293,7 @@ def _install_files(staged_paths: Mapping[str, Path], files: StateFiles, clock: C
                 database.copy_to(kept_directory)
                 failpoints.hit("database-kept")
         for name in staged_paths.keys() - targets.keys():
-            staged_paths[name].replace(files.secrets[name])
+            staged_paths[name].replace(files.directory.path / name)
         sync_directory(files.directory.path)
         failpoints.hit("secrets-restored")
         for name, target in targets.items():
