@@ -13,7 +13,6 @@ import socket
 import ssl
 import sys
 import weakref
-from collections.abc import Callable
 from concurrent.futures import Executor
 from contextlib import suppress
 from http import HTTPStatus
@@ -28,6 +27,7 @@ from tornado.ioloop import IOLoop
 from tornado.iostream import IOStream, SSLIOStream
 from tornado.log import gen_log
 from werkzeug.http import http_date
+from werkzeug.test import run_wsgi_app
 
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.infrastructure.web.clients import Client, ClientTable
@@ -355,20 +355,9 @@ def _build_environ(
 
 
 def _run_application(application: WSGIApplication, environ: WSGIEnvironment) -> _Response:
-    heads: list[tuple[str, list[tuple[str, str]]]] = []
-    chunks: list[bytes] = []
-
-    def start_response(status: str, headers: list[tuple[str, str]], _error: Any = None, /) -> Callable[[bytes], None]:
-        heads.append((status, headers))
-        return chunks.append
-
-    body = application(environ, start_response)
-    try:
-        chunks.extend(body)
-    finally:
-        if hasattr(body, "close"):
-            body.close()
-    return _build_response(*heads[-1], b"".join(chunks))
+    # Werkzeug passes a copy of the environ, but the caller needs to see the REMOTE_USER that the application sets.
+    chunks, status, headers = run_wsgi_app(lambda _, start: application(environ, start), environ, buffered=True)
+    return _build_response(status, headers.to_wsgi_list(), b"".join(chunks))
 
 
 def _build_response(status: str, header_lines: list[tuple[str, str]], body: bytes) -> _Response:
