@@ -276,8 +276,6 @@ class OutboxWorker:
     """A background thread in the tenant service that purges expired tenants and applies queued changes to ConfigDB."""
 
     def __init__(self, registry: Registry, client: LazyClient, clock: Clock, configdb_database_url: str) -> None:
-        self._registry = registry
-        self._clock = clock
         self._purge_delay = PurgeDelay(clock)
         self._outbox = Outbox(registry, client, clock, configdb_database_url)
         self._wake_event = threading.Event()
@@ -301,7 +299,7 @@ class OutboxWorker:
     def _purge_and_apply_outbox(self) -> bool:
         """Purge expired tenants and apply the queued changes. Return whether everything succeeded."""
         try:
-            purge_expired_tenants(self._registry, self._clock, "service", "service", self._purge_delay)
+            purge_expired_tenants(self._outbox.registry, self._outbox.clock, "service", "service", self._purge_delay)
             results = self._outbox.apply_pending()
         except BusyError:
             return True

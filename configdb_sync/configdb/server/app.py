@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import TYPE_CHECKING
 from wsgiref.types import StartResponse, WSGIEnvironment
 
@@ -198,17 +198,13 @@ def _decode_path(request: Request) -> str:
     return remove_prefix(path)
 
 
-def _get_current_time() -> datetime:
-    return datetime.now(UTC)  # noqa: TID251  # the default clock
-
-
 def create_app(
     database_url: str,
     *,
     access: Access = OpenAccess(),  # noqa: B008  # frozen
     policy: Policy | None = None,
     limits: ServerLimits = ServerLimits(),  # noqa: B008  # frozen
-    clock: Callable[[], datetime] = _get_current_time,
+    clock: Callable[[], datetime] = SystemClock().now,  # noqa: B008  # stateless
     connections: int = 8,
     behind_proxy: bool = False,
     render_metrics: Callable[[], bytes] | None = None,

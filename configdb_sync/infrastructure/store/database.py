@@ -314,11 +314,9 @@ class Database:
                     raise OutcomeUnknownError from error
                 raise
 
-    @contextlib.contextmanager
-    def connect(self) -> Iterator[Connection]:
+    def connect(self) -> Connection:
         """Open a connection for reading, without a transaction or retries."""
-        with self._read_engine.connect() as connection:
-            yield connection
+        return self._read_engine.connect()
 
     def retry_during_outage[Result](self, operation: Callable[[], Result]) -> Result:
         """Call ``operation``, retrying while PostgreSQL is temporarily unavailable. Other errors propagate."""
