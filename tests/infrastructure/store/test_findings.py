@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.operations.findings.model import Finding, FindingKind
-from configdb_sync.operations.findings.store import SKIPPED, FindingCounts, FindingStore, WatchRound
+from configdb_sync.operations.findings.store import SKIPPED, FindingStore, WatchRound
 from tests.support.clocks import ManualClock
 
 DRIFT = Finding(5, FindingKind.DRIFT, "debug", node="3", data_source="globals", count=2)
@@ -43,15 +43,16 @@ def test_finding_keeps_its_history_until_it_is_resolved(findings: FindingStore, 
     assert (reopened_finding.first_seen_at, reopened_finding.resolved_at) == (clock.now(), None)
 
 
-def test_findings_are_counted_and_resolved_per_environment(findings: FindingStore) -> None:
+def test_findings_are_listed_and_resolved_per_environment(findings: FindingStore) -> None:
     findings.save(5, [DRIFT], should_resolve=lambda _: True)
     findings.save(
         6, [replace(DRIFT, environment=6), replace(OTHER_DRIFT, environment=6)], should_resolve=lambda _: True
     )
-    assert findings.count_open() == {
-        5: {FindingKind.DRIFT: FindingCounts(findings=1, total=2)},
-        6: {FindingKind.DRIFT: FindingCounts(findings=2, total=7)},
-    }
+    assert [(stored.environment, stored.kind, stored.count) for stored in findings.list_open()] == [
+        (5, FindingKind.DRIFT, 2),
+        (6, FindingKind.DRIFT, 2),
+        (6, FindingKind.DRIFT, 5),
+    ]
     findings.resolve(6, lambda _: True)
     assert [stored.id for stored in findings.list_open()] == [DRIFT.id]
 

@@ -51,13 +51,14 @@ def test_store_neither_returns_nor_changes_findings_of_an_unknown_kind(tmp_path:
         rows = insert_unknown_findings(tmp_path / DATABASE)
         store = FindingStore(database, ManualClock())
         store.save(5, [Finding(5, FindingKind.RUN_FAILED, "it failed")], lambda _: True)
-        assert [finding.kind for finding in store.list_open()] == [FindingKind.RUN_FAILED]
         assert store.list_unreported(5) == store.list_open(5)
-        assert store.count_open() == {5: {FindingKind.RUN_FAILED: (1, 1)}}
+        assert [(stored.environment, stored.kind, stored.count) for stored in store.list_open()] == [
+            (5, FindingKind.RUN_FAILED, 1)
+        ]
         assert store.list_resolved_since(datetime.fromtimestamp(0, UTC)) == []
         assert store.list_resolved_notifications(5) == []
         store.resolve(5, lambda _: True)
-        assert store.count_open() == {}
+        assert store.list_open() == []
     assert read_unknown_findings(tmp_path / DATABASE) == rows
 
 
