@@ -188,17 +188,9 @@ def _find_last_purge(connection: Connection, tenant_id: str) -> TenantAuditEntry
 
 
 def _parse_audit_entry(row: Row[Any]) -> TenantAuditEntry:
-    return TenantAuditEntry(
-        number=row.number,
-        time=from_microseconds(row.time),
-        tenant=row.tenant,
-        path=row.path,
-        action=row.action,
-        actor=row.actor,
-        origin=row.origin,
-        request_id=row.request,
-        details=json.loads(row.details),
-    )
+    fields = row._asdict()
+    fields.update(time=from_microseconds(row.time), details=json.loads(row.details), request_id=fields.pop("request"))
+    return TenantAuditEntry(**fields)
 
 
 @dataclass(frozen=True)
