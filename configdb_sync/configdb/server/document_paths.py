@@ -155,29 +155,18 @@ def locate_document(connection: Connection, environment_id: int, path: DocumentP
         MissingObjectError: The environment, a level or the definition does not exist.
         DataConflictError: Several of the environment's components contain a definition with the requested name.
     """
-    location, _ = _resolve_path(connection, environment_id, path, kind=None, lock=False)
+    location, _ = resolve_path(connection, environment_id, path, kind=None, lock=False)
     return location
 
 
-def lock_document(connection: Connection, environment_id: int, path: DocumentPath) -> tuple[DocumentLocation, Row[Any]]:
-    """Resolve a path as ``locate_document`` does, and also return the document's database row.
-
-    A single SQL statement resolves the path and locks the row. The row has the columns ``id``, ``version``, ``digest``
-    and ``version_id``. They are all None if nothing is stored yet.
-    """
-    return _resolve_path(connection, environment_id, path, path.kind, lock=True)
-
-
-def read_document_row(connection: Connection, environment_id: int, path: DocumentPath) -> Row[Any]:
-    """Return a document's row as ``lock_document`` does, but without locking it."""
-    _, row = _resolve_path(connection, environment_id, path, path.kind, lock=False)
-    return row
-
-
-def _resolve_path(
+def resolve_path(
     connection: Connection, environment_id: int, path: DocumentPath, kind: Kind | None, *, lock: bool
 ) -> tuple[DocumentLocation, Row[Any]]:
-    """Return a document's location and the first row of ``_build_resolve_query``. See ``locate_document``."""
+    """Resolve a path as ``locate_document`` does, and also read or lock the document's row in the same SQL statement.
+
+    The row has the columns ``id``, ``version``, ``digest`` and ``version_id`` for the given ``kind``. They are all None
+    if nothing is stored yet. If ``kind`` is None, the document is not read.
+    """
     levels, resource = path.levels, path.resource
     rows: Sequence[Row[Any]] = ()
     if is_valid_id(environment_id):

@@ -30,8 +30,7 @@ from configdb_sync.configdb.server.document_paths import (
     DocumentLocation,
     DocumentPath,
     Kind,
-    lock_document,
-    read_document_row,
+    resolve_path,
 )
 from configdb_sync.configdb.server.errors import StaleETagError
 from configdb_sync.configdb.server.messages import Authorship, ConfigDBRequest
@@ -120,7 +119,7 @@ def _build_chain_query(level_count: int) -> sa.CompoundSelect[Any]:
 
 def read_document(connection: Connection, environment_id: int, path: DocumentPath) -> StoredDocument:
     """Return the current version of the document at ``path``. See ``locate_document`` for the errors."""
-    row = read_document_row(connection, environment_id, path)
+    _, row = resolve_path(connection, environment_id, path, path.kind, lock=False)
     return StoredDocument() if row.id is None else StoredDocument(row.version, row.digest, row.version_id)
 
 
@@ -205,10 +204,10 @@ def write_document(
     Raises ``StaleETagError`` if a precondition fails. The errors of ``locate_document`` also apply.
     """
     kind = path.kind
-    location, row = lock_document(connection, environment_id, path)
+    location, row = resolve_path(connection, environment_id, path, kind, lock=True)
     if row.id is None:
         _insert_document_row(connection, location)
-        location, row = lock_document(connection, environment_id, path)
+        location, row = resolve_path(connection, environment_id, path, kind, lock=True)
     current = StoredDocument(row.version, row.digest, row.version_id)
     if not preconditions.are_met(current.digest, exists=current.version > 0):
         raise build_precondition_error(kind, current.digest)
