@@ -9,6 +9,7 @@ from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.inventory.storage import list_indexed_ids
 from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.manual_edits import (
@@ -19,7 +20,6 @@ from configdb_sync.core.sync.attribute.manual_edits import (
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.options import ChangeHandling
 from configdb_sync.core.sync.plan import NodePlan
-from configdb_sync.core.sync.read.configdb_node import RemoteNode
 from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.errors import UnknownOriginError
 from configdb_sync.fuel.nodes.node_files import NodeFile, format_copy_path
@@ -32,7 +32,7 @@ def add_notes_and_problems(node: OpenNode, decision: Decision, get_masker: Calla
     plan, options, source, node_values = node.plan, node.options, decision.source, decision.node_values
     with node.optional_steps.guard(Step.WARNINGS):
         _report_node_changes(plan, node_values, get_masker)
-        plan.notes += tuple(_iter_document_notes(decision, node.remote, get_masker))
+        plan.notes += tuple(_iter_document_notes(decision, node, get_masker))
         if broken_file := node.broken_files.get(source.path):
             plan.notes += tuple(_describe_rebuilt_file(decision, broken_file, get_masker()))
     if decision.undecided_leaves:
@@ -72,7 +72,7 @@ def _report_node_changes(plan: NodePlan, node_values: NodeValues, get_masker: Ca
         plan.warnings += (OverrideWarning(WarningKind.EDITED, key, message, data_source=source.data_source),)
 
 
-def _iter_document_notes(decision: Decision, remote: RemoteNode, get_masker: Callable[[], Masker]) -> Iterator[str]:
+def _iter_document_notes(decision: Decision, node: OpenNode, get_masker: Callable[[], Masker]) -> Iterator[str]:
     """Yield the plan's notes for a document: changes of uncertain or external origin, and the parser's warnings."""
     source, node_values = decision.source, decision.node_values
     if node_values.taken_over_leaves:
@@ -87,10 +87,10 @@ def _iter_document_notes(decision: Decision, remote: RemoteNode, get_masker: Cal
             f"{source.path}: cannot tell whether Fuel now sets {keys} to the same values as the overrides; if you"
             " remove the overrides, you will have to choose whether to revert these keys in the file"
         )
-    stored_digest = remote.get_values_digest(source.data_source)
+    stored_digest = node.remote.get_values_digest(source.data_source)
     is_changed = source.record is not None and is_changed_externally(stored_digest, node_values.digest, source.record)
-    # `node forget` deletes the hierarchy together with most of the values, and keeps the record.
-    if is_changed and remote.hierarchy is not None:
+    # `node forget` deletes the node's index entry together with most of its values, and keeps the record.
+    if is_changed and node.id in list_indexed_ids(node.context.remote.root_bookkeeping):
         yield f"{source.data_source}: someone else changed its values in ConfigDB; the node's values replace them"
     if source.document is not None:
         yield from list_parser_notes(source.path, source.document)
