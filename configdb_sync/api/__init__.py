@@ -52,8 +52,13 @@ lazy from configdb_sync.core.overrides.report.results import (
 lazy from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 lazy from configdb_sync.core.overrides.tracking.states import DeploymentState, NodeState, State
 lazy from configdb_sync.core.overrides.validate.ownership import TakeoverError
-lazy from configdb_sync.core.overrides.validate.rules import RuleConflictError, UnknownKeyError
-lazy from configdb_sync.core.overrides.validate.values import InvalidRuleError, Secret, TypeMismatchError
+lazy from configdb_sync.core.overrides.validate.rules import RuleConflictError
+lazy from configdb_sync.core.overrides.validate.values import (
+    InvalidRuleError,
+    Secret,
+    TypeMismatchError,
+    UnknownKeyError,
+)
 lazy from configdb_sync.core.queries.explanation import Explanation
 lazy from configdb_sync.core.queries.results import Comparison, LookupResult, MissingKeyError, SearchResult
 lazy from configdb_sync.core.queries.stored_keys import StoredKey

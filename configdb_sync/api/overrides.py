@@ -19,6 +19,7 @@ from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.selection import Names, parse_names
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.expiry import format_time
+from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse import commands
 from configdb_sync.core.overrides.parse.commands import clear_overrides, resolve_scopes
@@ -56,6 +57,7 @@ class SetOptions(TypedDict, total=False):
     new_key: bool
     new_node: bool
     change_type: bool
+    interpolate: bool
     replace: bool
     force: bool
     dry_run: bool
@@ -95,6 +97,7 @@ class Overrides:
         new_key: bool = False,
         new_node: bool = False,
         change_type: bool = False,
+        interpolate: bool = False,
         replace: bool = False,
         force: bool = False,
         dry_run: bool = False,
@@ -119,6 +122,7 @@ class Overrides:
                 that do not have the service.
             change_type: Allow a new value to have a different type than the current value. By default, the new value is
                 converted to the current value's type.
+            interpolate: Accept Hiera's ``%{...}`` and oslo.config's ``$name`` as references, even in a secret.
             replace: Make a mapping drop the keys that it does not name. By default, it is merged.
             force: Take over the keys that an overrides file or rule set has in the same scope.
             dry_run: Validate the change and return the result without changing anything.
@@ -148,7 +152,7 @@ class Overrides:
                         sensitive=isinstance(wrapped_value, Secret),
                         replace=replace,
                     )
-                    proposals.append(Proposal(rule, spelling, new_key, new_node, change_type))
+                    proposals.append(Proposal(rule, spelling, new_key, new_node, change_type, interpolate))
             ownership = Ownership.TAKE if force else Ownership.SHARE
             request = ChangeRequest(
                 "set", partial(commands.set_rules, proposals=proposals), reason, ownership=ownership
@@ -181,8 +185,11 @@ class Overrides:
             raise SettingsError("no key was given", hint="give at least one key")
         with open_editor(self.session, self.environment_id, dry_run=dry_run, with_readers=True) as editor:
             scopes = resolve_scopes(editor.inventory, node, role, all_nodes=all_nodes)
-            request = ChangeRequest("unset", lambda rule_set: commands.unset_rules(rule_set, scopes, key_paths), reason)
-            return editor.change(request)
+
+            def unset_rules(current: RuleSet) -> Sequence[Rule]:
+                return commands.unset_rules(current, scopes, commands.resolve_keys(editor, current, scopes, key_paths))
+
+            return editor.change(ChangeRequest("unset", unset_rules, reason))
 
     def clear(
         self, *, reason: str | None = None, confirmed: RawResult | None = None, dry_run: bool = False
@@ -229,6 +236,7 @@ class Overrides:
         new_key: bool = False,
         new_node: bool = False,
         change_type: bool = False,
+        interpolate: bool = False,
         dry_run: bool = False,
     ) -> ApplyResult:
         """Set the rules that an overrides file declares, and mark them as managed by that file.
@@ -241,7 +249,7 @@ class Overrides:
             force: Let the file take over the keys of other owners. If the document that stores the
                 rules is damaged, replace that document too.
             reason: The reason to record in the history. The reasons for individual rules are read from the file.
-            new_key, new_node, change_type, dry_run: See ``set_many``.
+            new_key, new_node, change_type, interpolate, dry_run: See ``set_many``.
 
         Raises:
             TakeoverError: The file would replace or cover another owner's rule, and ``force`` is false.
@@ -259,6 +267,7 @@ class Overrides:
             new_key=new_key,
             new_node=new_node,
             change_type=change_type,
+            interpolate=interpolate,
             replace_damaged=force,
         )
 

@@ -40,6 +40,7 @@ from configdb_sync.cli.override_flags import (
     READ_SETTINGS,
     RULE_SETTINGS,
     change_type_option,
+    interpolate_option,
     new_key_option,
     new_node_option,
     with_sync,
@@ -156,7 +157,7 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
     "files",
     multiple=True,
     metavar="KEY=FILE",
-    help="Read a secret value from FILE, or - for standard input.",
+    help="Read a secret from FILE, or - for standard input.",
 )
 @click.option(
     "--remove",
@@ -186,6 +187,7 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
 @new_key_option
 @new_node_option
 @change_type_option
+@interpolate_option
 @click.option("--replace", is_flag=True, help="Make a mapping drop the keys that it does not name.")
 @click.option("--force", is_flag=True, help="Take over keys that an overrides file or a tool has in the same scope.")
 def set_overrides(

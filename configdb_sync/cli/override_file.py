@@ -29,6 +29,7 @@ from configdb_sync.cli.override_flags import (
     READ_SETTINGS,
     RULE_SETTINGS,
     change_type_option,
+    interpolate_option,
     new_key_option,
     new_node_option,
     with_sync,
@@ -137,6 +138,7 @@ def _with_overrides_file(function: Callable[..., ExitCode]) -> Callable[..., Exi
 @new_key_option
 @new_node_option
 @change_type_option
+@interpolate_option
 @output_option(ApplyOutput)
 def apply_overrides(
     env: Environment,

@@ -26,6 +26,7 @@ new_node_option = click.option(
 change_type_option = click.option(
     "--change-type", is_flag=True, help="Do not convert new values to the key's current type."
 )
+interpolate_option = click.option("--interpolate", is_flag=True, help="Accept references (%{...}, $name) in secrets.")
 
 
 def with_sync[F: Callable[..., Any]](*setting_names: str, min_id: int = 1) -> Callable[[F], F]:

@@ -119,6 +119,11 @@ def lookup(
     return _LookupContext(layers, scope or {}, transform).look_up(key, merge, hiera_version)
 
 
+def interpolate(value: Json, layers: Sequence[Layer], scope: Mapping[str, Json]) -> Json:
+    """Return a value with its ``%{...}`` expressions evaluated. Raises ``HieraLookupError``."""
+    return _LookupContext(layers, scope).interpolate(value)
+
+
 def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
     """Fill in the variables from ``scope``, and split the text at the ``%{...}`` expressions that remain.
 
@@ -126,7 +131,7 @@ def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
     ``a/%{x}/b`` becomes ``["a/", "%{x}", "/b"]``.
     """
     parts, previous_end = [""], 0
-    for match in _iter_expressions(text):
+    for match in iter_expressions(text):
         parts[-1] += text[previous_end : match.start()]
         previous_end = match.end()
         context = _LookupContext((), scope)
@@ -140,7 +145,8 @@ def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
     return parts
 
 
-def _iter_expressions(text: str) -> Iterator[re.Match[str]]:
+def iter_expressions(text: str) -> Iterator[re.Match[str]]:
+    """Yield the ``%{...}`` expressions in a text. Group 1 is the text between the braces."""
     # Each `%{` after the last brace would be scanned to the end of the text, which takes quadratic time.
     return _EXPRESSION.finditer(text, 0, text.rfind("}") + 1)
 
@@ -212,7 +218,7 @@ class _LookupContext:
     def _substitute_expressions(self, text: str) -> Json:
         """Expand each ``%{...}`` expression. The result is a string, unless the input is a single ``alias()`` call."""
         output_parts, previous_end = [], 0
-        for match in _iter_expressions(text):
+        for match in iter_expressions(text):
             self._expression_count += 1
             if self._expression_count > _MAX_EXPRESSIONS:
                 raise HieraLookupError(f"the value needs more than {_MAX_EXPRESSIONS} interpolations")

@@ -117,3 +117,12 @@ The syntax is unavailable because the daemons that read these files are unknown.
 
 FUEL_10_NAMES: Mapping[str, str] = {"ceph_conf": "ceph_config"}
 """The Puppet resource types that were renamed in Fuel 10, as a mapping from the old name to the new name."""
+
+HAS_SECRET_PARAMETER: Mapping[str, bool] = {
+    **dict.fromkeys((*OPTION_FILES, *OTHER_FILE_TYPES.values()), True),
+    **dict.fromkeys(
+        ("neutron_agent_ovs", "neutron_dhcp_agent_config", "neutron_l3_agent_config", "neutron_sriov_agent_config"),
+        False,
+    ),
+}
+"""Whether a resource type can keep its value out of Puppet's log, in the modules of Mitaka to Ocata."""

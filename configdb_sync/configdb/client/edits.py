@@ -36,7 +36,10 @@ def get_value(document: Document, path: KeyPath) -> Json:
         elif isinstance(value, list) and (index := _parse_index(value, key)) is not None:
             value = value[index]
         else:
-            raise NoSuchKeyError(f"there is no key {format_key(path[: depth + 1])}", hint=_build_key_hint(value, key))
+            hint = _build_key_hint(value, key)
+            if isinstance(value, dict) and (name := ".".join(path[depth:])) in value:
+                hint = f"did you mean {format_key((*path[:depth], name))}?"
+            raise NoSuchKeyError(f"there is no key {format_key(path[: depth + 1])}", hint=hint)
     return value
 
 

@@ -120,6 +120,25 @@ def guess_option_key(path: KeyPath) -> str | None:
     return None
 
 
+def join_dotted_segments(document: Document, path: KeyPath) -> KeyPath | None:
+    """Return ``path`` with the segments joined that form one name in the document, or None if there are none.
+
+    >>> join_dotted_segments({"sysctl": {"net.ipv4.ip_forward": 0}}, ("sysctl", "net", "ipv4", "ip_forward"))
+    ('sysctl', 'net.ipv4.ip_forward')
+    """
+    joined: KeyPath = ()
+    parent, rest = document, path
+    while isinstance(parent, Mapping) and rest:
+        names = {".".join(rest[:length]): length for length in range(1, len(rest) + 1)}
+        # A short name that leads nowhere, such as `net` beside `net.ipv4.ip_forward`, must not end the search.
+        matches = [name for name in names if name in parent]
+        if not matches or get_value(parent, rest) is not ABSENT:
+            break
+        name = matches[-1]
+        parent, joined, rest = parent[name], (*joined, name), rest[names[name] :]
+    return (*joined, *rest) if len(joined) + len(rest) < len(path) else None
+
+
 def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
     """Return up to five keys that resemble ``path``, the closest first.
 
@@ -138,6 +157,8 @@ def suggest_keys(documents: Iterable[Document], path: KeyPath) -> list[str]:
         if path[2:] and isinstance(get_value(document, path[:-1]), Mapping):
             guessed_option = None
         scores.update(_find_similar_spellings(document, path))
+        if joined := join_dotted_segments(document, path):
+            scores[joined] = 1
         for candidate in _find_keys_with_same_name(document, path):
             scores.setdefault(candidate, _OTHER_BLOCK_SCORE)
     if guessed_option:

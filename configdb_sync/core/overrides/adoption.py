@@ -8,7 +8,6 @@ do so before it changes those values.
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import partial
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.basics.common.names import LevelPath
@@ -22,8 +21,9 @@ from configdb_sync.core.overrides.model.rules import Rule, Target
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import render
 from configdb_sync.core.overrides.store.storage import OverrideStorage
-from configdb_sync.core.overrides.validate.raw_blocks import describe_refusal, select_replaced_rules, validate_raw_block
+from configdb_sync.core.overrides.validate.raw_blocks import describe_refusal, select_replaced_rules
 from configdb_sync.core.overrides.validate.rules import Proposal
+from configdb_sync.core.overrides.validate.validator import Validator
 from configdb_sync.errors import SettingsError
 
 _AUTHOR = "another tool"
@@ -72,10 +72,8 @@ def plan_adoption(
             and any(_is_rendered(data, rule, rule_set) for data in members)
         ):
             return replace(rule, value={})
-        read_samples = partial(storage.read_sample_documents, inventory, rule.scope)
-        return validate_raw_block(
-            Proposal(rule, new_key=True), rule_set, inventory, members, now, read_samples=read_samples
-        )
+        validator = Validator(storage, inventory, rule_set, now, [rule])
+        return validator.validate(validator.resolve_keys(Proposal(rule, new_key=True), members), members) or rule
 
     if not rule_set.revision and any(data.ledger.synced and not data.ledger.revision for data in nodes):
         added = storage.read_old_raw_blocks(rule_set, ()).convert((), now)

@@ -28,6 +28,7 @@ from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOve
 from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_digests
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
+from configdb_sync.core.overrides.validate.validator import Validator
 
 
 @dataclass(frozen=True)
@@ -77,6 +78,10 @@ class OverrideView:
     def open_deployed(self, rule_set: RuleSet) -> DeployedOverrides:
         """Return an object that finds the overrides that the nodes are using."""
         return DeployedOverrides(rule_set, self.now, self._tracked, self.load_versions, self.load_written_values)
+
+    def open_validator(self, rule_set: RuleSet) -> Validator:
+        """Return the validator for a change to these rules."""
+        return Validator(self.storage, self.inventory, rule_set, self.now)
 
     def load_masker(self, rule_set: RuleSet, levels: LevelPath = ()) -> Masker:
         """Return a masker for the environment's secrets.

@@ -43,7 +43,7 @@ def nodes(cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Inst
 def set_options(cloud: Cloud, values: Mapping[str, Any], role: str | None = "compute") -> list[str]:
     """Set options for a role or all nodes, and return the check's warnings."""
     warnings = cloud.env.overrides.set_many(values, role=role, all_nodes=role is None).warnings
-    other_kinds = (WarningKind.LOGGED_SECRET, WarningKind.NO_SERVICE)
+    other_kinds = (WarningKind.NO_SERVICE,)
     messages = [warning.message for warning in warnings if warning.kind not in other_kinds]
     return [message for message in messages if "for Fuel 9.0" not in message]
 

@@ -1,4 +1,4 @@
-"""Fuel's ``globals`` task stores some settings under several names, and an override changes only one."""
+"""Fuel's ``globals`` task stores some settings under several names, and an override changes all of them."""
 
 import shutil
 import subprocess
@@ -12,25 +12,17 @@ from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.inventory.keys import get_value, parse_key
 from configdb_sync.core.overrides.render.derived_values import is_derived_key, list_other_names
-from configdb_sync.core.overrides.report.warnings import WarningKind
-from tests.core.overrides.builders import build_rule
-from tests.core.sync.conftest import clock, master
-from tests.core.sync.master import Master
 from tests.hiera_backend.backend import require_programs
 from tests.support import fixtures
 from tests.support.cloud import Cloud
 from tests.support.command_line import CommandLine
 
-__all__ = ["clock", "master"]
-
 PLAIN, NOVA, HEAT = (f"{prefix}default_log_levels" for prefix in ("", "nova::logging::", "heat::logging::"))
-LOG_LEVELS = {name: {"amqp": "WARN"} for name in (PLAIN, NOVA, HEAT)}
 
 
 @pytest.mark.parametrize(
     ("key", "expected"),
     [
-        (f"{PLAIN}.amqp", [f"{NOVA}.amqp"]),
         (f"{NOVA}.amqp", []),
         ("node.node_roles", ["roles"]),
         ("management_vip", ["network_metadata.vips.management.ipaddr"]),
@@ -41,36 +33,57 @@ LOG_LEVELS = {name: {"amqp": "WARN"} for name in (PLAIN, NOVA, HEAT)}
     ],
 )
 def test_other_names(key: str, expected: list[str]) -> None:
-    globals_keys = [PLAIN, NOVA, "node", "roles", "management_vip", "nova", "neutron_config", "service_endpoint"]
-    assert list(map(format_key, list_other_names(parse_key(key), globals_keys))) == expected
+    assert list(map(format_key, list_other_names(parse_key(key)))) == expected
 
 
-def test_sync_warns_once_about_the_raw_override_of_another_tool(master: Master) -> None:
-    master.rewrite("globals", **LOG_LEVELS)
-    master.sync()
-    master.set_rules(build_rule(HEAT, {"amqp": "DEBUG"}))
-    master.set_overrides("globals", {PLAIN: {"amqp": "DEBUG"}})
-    [warning] = master.sync().nodes[0].plan.warnings
-    assert (warning.kind, warning.message.rpartition("also override ")[2]) == (WarningKind.OTHER_NAME, f"{NOVA}.amqp")
-    assert not master.sync().nodes[0].plan.warnings
+def read_levels(cloud: Cloud) -> list[str]:
+    return [block["amqp"] for block in cloud.read(1, "globals").values()]
+
+
+@pytest.fixture
+def cloud(empty_cloud: Cloud) -> Cloud:
+    """A node whose log levels are one YAML mapping with four names. Only three are names of the setting."""
+    empty_cloud.add_node(1)
+    levels = {"amqp": "WARN", "boto": "WARN"}
+    empty_cloud.write(1, "globals", dict.fromkeys((PLAIN, NOVA, HEAT, "other_levels"), levels))
+    empty_cloud.sync()
+    return empty_cloud
+
+
+WRITES = {
+    "rule": lambda cloud: cloud.env.overrides.set(f"{PLAIN}.amqp", "DEBUG", all_nodes=True),
+    "mapping": lambda cloud: cloud.env.overrides.set(PLAIN, {"amqp": "DEBUG"}, node=1),
+    "raw": lambda cloud: cloud.env.config.override({f"{PLAIN}.amqp": "DEBUG"}),
+    "another tool": lambda cloud: cloud.put_overrides(1, "globals", {PLAIN: {"amqp": "DEBUG", "boto": "WARN"}}),
+}
+
+
+@pytest.mark.parametrize("server", ["sqlite"])
+@pytest.mark.parametrize(
+    "write", [pytest.param(name, marks=() if name == "rule" else pytest.mark.slow) for name in WRITES]
+)
+def test_every_name_gets_the_value_until_the_override_is_removed(cloud: Cloud, write: str) -> None:
+    WRITES[write](cloud)
+    cloud.sync()
+    assert read_levels(cloud) == ["DEBUG", "DEBUG", "DEBUG", "WARN"]
+    assert {block["boto"] for block in cloud.read(1, "globals").values()} == {"WARN"}
+    assert not cloud.path(1, "override/node").exists()
+    assert [status.nodes["1"].state for status in cloud.env.overrides.list()] == ["synced"]
+    cloud.env.overrides.clear()
+    assert cloud.read_effective(1, "globals")[NOVA]["amqp"] == "WARN"
+    cloud.sync()
+    assert cloud.path(1, "globals").read_bytes() == cloud.read_original(1, "globals")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("server", ["sqlite"])
-def test_following_the_warning_ends_it(empty_cloud: Cloud) -> None:
-    cloud = empty_cloud
-    cloud.add_node(1)
-    cloud.write(1, "globals", LOG_LEVELS)
+@pytest.mark.parametrize("step", [1, -1])
+def test_rule_for_one_name_wins_in_its_scope(cloud: Cloud, step: int) -> None:
+    for name, level in [(PLAIN, "DEBUG"), (NOVA, "ERROR")][::step]:
+        cloud.env.overrides.set(f"{name}.amqp", level, all_nodes=True)
     cloud.sync()
-    raw_edit = ("config", "override", "-r", "globals", "--key", PLAIN, "--type", "json", "--value", "{}", "--dry-run")
-    assert f"also override {HEAT}, {NOVA}" in cloud.cli(*raw_edit).out
-
-    def set_level(*names: str) -> str:
-        return cloud.cli("override", "set", *(f"{name}.amqp=DEBUG" for name in names), "--all", "--sync").out
-
-    assert f"also override {HEAT}.amqp, {NOVA}.amqp" in set_level(PLAIN)
-    assert "another name" not in set_level(HEAT, NOVA) + set_level(PLAIN)
-    assert cloud.read(1, "globals") == {name: {"amqp": "DEBUG"} for name in LOG_LEVELS}
+    assert read_levels(cloud) == ["DEBUG", "ERROR", "DEBUG", "WARN"]
+    assert not any(status.is_ineffective for status in cloud.env.overrides.list())
 
 
 @pytest.mark.needs("real-data")
@@ -83,12 +96,12 @@ def test_names_agree_with_a_recorded_node(node: str, tmp_path: Path) -> None:
     values: Any = {key: value for document in documents for key, value in document.items()}
     globals_keys = list(filter(is_derived_key, documents[-1]))
     for name in globals_keys:
-        for other_name in list_other_names((name,), globals_keys):
+        for other_name in list_other_names((name,)):
             value = get_value(values, other_name)
             # The task adds some keys to `neutron_config`.
             assert value is ABSENT or value == values[name] or value.items() <= values[name].items(), name
     aliases = {(name,) for name in documents[-1] if name != PLAIN and values[name] == values[PLAIN]}
-    assert set(list_other_names((PLAIN,), globals_keys)) == aliases
+    assert set(list_other_names((PLAIN,))) == aliases
     assert len(aliases) == 11
 
 

@@ -52,7 +52,6 @@ def replace_overrides(body: Any, expected: str, prepare: Callable[[Cloud], objec
 CASES = {
     "shadowed": replace_overrides({"workers": 3}, "is shadowed by globals", add_globals),
     "globals": replace_overrides({"debug": True}, "globals task must run", add_globals),
-    "interpolation": replace_overrides({"extra": "%{a}"}, "Hiera replaces"),
     "environment-shadowed": Case(
         "override --data-source astute --key workers --value 5 --type int",
         f"{ROOT}/overrides/keys/set",
@@ -88,7 +87,7 @@ CASES = {
 
 
 @pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=() if name == "interpolation" else pytest.mark.slow) for name in CASES]
+    "name", [pytest.param(name, marks=() if name == "shadowed" else pytest.mark.slow) for name in CASES]
 )
 def test_request_gets_the_warnings_of_the_command(cloud: Cloud, served_api: Api, name: str) -> None:
     case = CASES[name]
@@ -116,12 +115,13 @@ def test_value_that_was_pasted_into_a_key_is_not_shown(cloud: Cloud, served_api:
 
 def test_headers_are_safe_and_short(cloud: Cloud, served_api: Api) -> None:
     token = "Zq8vN2xK7pL4mR9sT3wY6bC1"
+    names = [f"a\r\nInjected: {'€' * 700}{number}" for number in range(20)]
     cloud.rewrite(2, tokens={token: "alice", "other": "CANARY-value"})
+    cloud.write(2, "globals", dict.fromkeys(names, 1))
     cloud.sync()
-    body: dict[str, Any] = {f"a\r\nInjected: {'€' * 700}{number}": "%{a}" for number in range(20)}
-    response = served_api.put(f"{NODE}/overrides", body | {"tokens": {"other": "CANARY-value"}, "z": "%{CANARY}"})
+    response = served_api.put(f"{NODE}/overrides", dict.fromkeys(names, 2) | {"tokens": {"other": "CANARY-new"}})
     text = " ".join(response.headers.getlist(WARNING_HEADER))
     assert (response.status_code, text.isascii(), text.isprintable()) == (204, True, True)
     assert len(str(response.headers)) < 4096
-    assert [part for part in ("the value of", " more") if part not in text] == []
+    assert [part for part in ("the raw override of", " more") if part not in text] == []
     assert [secret for secret in (token, "CANARY") if secret in text] == []

@@ -7,8 +7,7 @@ import pytest
 
 from configdb_sync.core.overrides.report.results import ChangeResult
 from configdb_sync.core.overrides.report.warnings import WarningKind
-from configdb_sync.core.overrides.validate.rules import UnknownKeyError
-from configdb_sync.core.overrides.validate.values import TypeMismatchError
+from configdb_sync.core.overrides.validate.values import TypeMismatchError, UnknownKeyError
 from tests.support.cloud import Cloud
 from tests.support.manifests import write_modules
 
@@ -54,15 +53,14 @@ def test_only_a_rule_without_any_reader_gives_a_warning(cloud: Cloud) -> None:
 
 @pytest.mark.slow
 def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud: Cloud) -> None:
-    cloud.write(2, "globals", {"nova_db_password": "old", "workers_max": 2})
+    cloud.write(2, "globals", {"sql_connection": "old", "workers_max": 2})
     cloud.sync()
     overrides = cloud.env.overrides
     result = overrides.set("workers_ratio", 2, all_nodes=True)
     assert list(result.readers.values()) == [{"1": ("globals", "api"), "2": ()}]
     assert list_warnings(result) == [(WarningKind.GLOBALS_INPUT, ["1", "2"])]
-    for key, advice in (("mirror_type", "globals task may read it"), ("nova_db_password", "computes it from nova")):
-        warnings = overrides.set(key, "changed", node=2).warnings
-        (warning,) = (warning for warning in warnings if warning.kind is not WarningKind.OTHER_NAME)
+    for key, advice in (("mirror_type", "globals task may read it"), ("sql_connection", "computes it from nova")):
+        (warning,) = overrides.set(key, "changed", node=2).warnings
         assert (warning.kind, advice in warning.message) == (WarningKind.NO_READER, True)
     result = overrides.set("nova.db_password", "new", node=2, data_source="override/node")
     assert list_warnings(result) == [(WarningKind.GLOBALS_INPUT, ["2"])]

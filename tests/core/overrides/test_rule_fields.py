@@ -37,8 +37,8 @@ SAMPLES_BY_NAME = {
     "manager": FILE_NAME,
 }
 SAMPLES_BY_TYPE = {str: "sample", bool: True, int: 7, datetime: datetime(2099, 1, 1, tzinfo=UTC)}
-# Only raw blocks and the leaves of mappings have ``sent`` and ``parent``.
-FIELDS = [member for member in fields(Rule) if member.name not in {"sent", "parent"}]
+# Only raw blocks and the leaves of mappings have ``sent`` and ``parent``. Validation derives ``implied``.
+FIELDS = [member for member in fields(Rule) if member.name not in {"sent", "parent", "implied"}]
 OPTIONAL_FIELDS = {member.name: member.default for member in FIELDS if member.default is not MISSING}
 
 

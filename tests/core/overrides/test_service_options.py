@@ -7,8 +7,7 @@ from typing import Any
 import pytest
 
 from configdb_sync.api import REMOVE
-from configdb_sync.core.overrides.validate.rules import UnknownKeyError
-from configdb_sync.core.overrides.validate.values import InvalidRuleError
+from configdb_sync.core.overrides.validate.values import InvalidRuleError, UnknownKeyError
 from tests.hiera_backend.backend import require_programs, run_hiera3
 from tests.support.cloud import Cloud
 
@@ -201,14 +200,3 @@ def test_unset_takes_the_secret_flag_along(cloud: Cloud) -> None:
     cloud.env.overrides.unset(OPTION, node=2)
     assert not cloud.env.find("nova.conf:*.secret").matches
     assert "nova" not in cloud.env.overrides.export().text
-
-
-@pytest.mark.slow
-def test_secret_option_without_the_flag_gets_a_warning(cloud: Cloud, tmp_path: Path) -> None:
-    (path := tmp_path / "value").touch(mode=0o600)
-    path.write_text("hunter\n")
-    flag, command = f"{OPTION}.secret=true", ("override", "set", "--all", "--dry-run")
-    assert f"also set {flag}" in cloud.cli(*command, "--from-file", f"{OPTION}={path}").out
-    for arguments in ((flag, "--from-file", f"{OPTION}={path}"), (f"{OPTION}=4",)):
-        result = cloud.cli(*command, *arguments)
-        assert (result.code, "may log" in result.out) == (0, False)

@@ -15,16 +15,16 @@ from configdb_sync.core.overrides.model.expiry import parse_expiry
 from configdb_sync.core.overrides.validate.rules import (
     Proposal,
     RuleConflictError,
-    UnknownKeyError,
     check_conflicts,
     validate_and_convert_value,
 )
+from configdb_sync.core.overrides.validate.types import convert_value
 from configdb_sync.core.overrides.validate.values import (
     InvalidRuleError,
     TypeMismatchError,
+    UnknownKeyError,
     Untyped,
     check_value,
-    convert_value,
 )
 from configdb_sync.errors import SettingsError
 from tests.core.overrides.builders import CINDER, CONTROLLER, LATER, NODE, NOW, build_data, build_rule
@@ -72,7 +72,7 @@ def test_rule_that_fits_no_node_gets_the_advice_for_its_obstacle(key: str, advic
     data = build_data({"astute": {"a": 1}})
     nodes = [replace(data, hierarchy=()) if key == "new" else data]
     with pytest.raises(InvalidRuleError, match=advice):
-        validate_and_convert_value(Proposal(build_rule(key, 1)), nodes, [], NOW, [])
+        validate_and_convert_value(Proposal(build_rule(key, 1)), nodes, [], NOW)
 
 
 def test_rule_that_would_conflict_after_another_rule_expires_is_rejected() -> None:

@@ -11,8 +11,8 @@ from configdb_sync.core.overrides.plan.preview import ValueChanges
 from configdb_sync.core.overrides.render.rendering import find_target_sources
 from configdb_sync.core.overrides.report.effects import compute_state
 from configdb_sync.core.overrides.tracking.states import State
-from configdb_sync.core.overrides.validate.rules import Proposal, UnknownKeyError, validate_and_convert_value
-from configdb_sync.core.overrides.validate.values import InvalidRuleError, TypeMismatchError, Untyped
+from configdb_sync.core.overrides.validate.rules import Proposal, validate_and_convert_value
+from configdb_sync.core.overrides.validate.values import InvalidRuleError, TypeMismatchError, UnknownKeyError, Untyped
 from tests.core.overrides.builders import NODE, NODE_1, NOW, build_data, build_rule, render_rules
 from tests.support.cloud import Cloud
 
@@ -41,7 +41,7 @@ def test_validation() -> None:
     def convert(key: str, text: str) -> object:
         data = build_data({"astute": {"fuel_version": "9.0", "workers_max": 2}})
         proposal = Proposal(build_rule(key, Untyped(text).parse()), text)
-        return validate_and_convert_value(proposal, [data], [], NOW, []).value
+        return validate_and_convert_value(proposal, [data], [], NOW).value
 
     assert convert("fuel_version", "9.10") == "9.10"
     with pytest.raises(InvalidRuleError, match="scalar"):

@@ -10,10 +10,10 @@ import msgspec
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, hash_value
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.names import LevelPath, format_level_path, parse_level_path
+from configdb_sync.basics.common.names import CONFIGURATION_KEY, LevelPath, format_level_path, parse_level_path
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.inventory.keys import iter_leaves
+from configdb_sync.core.inventory.keys import get_value, iter_leaves
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.options.service_options import iter_option_parameters
@@ -124,6 +124,8 @@ class Rule:
         sent: For a raw override, its top-level key and block as they were written. ``value`` has only the *pinned*
             leaves. The others were *copies* of the current values, and keep following them.
         parent: For one of a mapping's ``leaves``, the key of the mapping's rule.
+        implied: Pairs of a key that the rule sets, and a key that must follow it: another name of the same setting, or
+            the parameter ``secret`` of a service option. The leaf for an implied key has only its own pair.
     """
 
     scope: Scope
@@ -143,6 +145,7 @@ class Rule:
     replace: Annotated[bool, msgspec.Meta(description="Drop the keys that the mapping does not name.")] = False
     sent: dict[str, Json] | None = field(default=None, repr=False)
     parent: KeyPath = ()
+    implied: tuple[tuple[KeyPath, KeyPath], ...] = ()
 
     def __post_init__(self) -> None:
         # If a field is missing from the stored rule, msgspec does not set its default on the instance. Set it here, or
@@ -176,23 +179,46 @@ class Rule:
 
     @property
     def leaves(self) -> Sequence[Rule]:
-        """The rules that are applied to a node: one for each leaf of a merged mapping, or else the rule itself."""
-        return self._mapping_leaves if isinstance(self.value, dict) and not (self.replace or self.parent) else (self,)
+        """The rules that are applied to a node: the ``own_leaves``, and one for each implied key."""
+        return self._all_leaves if self.implied and not self.is_implied else self.own_leaves
+
+    @property
+    def own_leaves(self) -> Sequence[Rule]:
+        """One rule for each leaf of a merged mapping, or else the rule itself."""
+        if isinstance(self.value, dict) and not (self.replace or self.parent):
+            return self._mapping_leaves
+        return (replace(self, implied=()),) if self.implied and not self.is_implied else (self,)
+
+    @property
+    def is_implied(self) -> bool:
+        """Whether this is the leaf for an implied key."""
+        return len(self.implied) == 1 and self.implied[0][1] == self.key
 
     @cached_property
     def _mapping_leaves(self) -> Sequence[Rule]:
         leaves = () if self.sent and not self.value else iter_leaves(self.value, self.key)
-        return [replace(self, key=key, value=leaf, sent=None, parent=self.key) for key, leaf in leaves]
+        return [replace(self, key=key, value=leaf, sent=None, parent=self.key, implied=()) for key, leaf in leaves]
+
+    @cached_property
+    def _all_leaves(self) -> Sequence[Rule]:
+        leaves = {leaf.key: leaf for leaf in self.own_leaves}
+        for origin, key in self.implied:
+            value = get_value(self.value, origin[len(self.key) :])
+            if value is not ABSENT and key not in leaves and key not in self.option_parameters:
+                value = True if key[0] == CONFIGURATION_KEY else value
+                parent = key if isinstance(value, dict) and not self.replace else ()
+                leaves[key] = replace(self, key=key, value=value, sent=None, parent=parent, implied=((origin, key),))
+        return list(leaves.values())
 
     @property
     def shown(self) -> Sequence[Rule]:
         """The rules that stand for this one in lists. A raw override appears as one rule for each pinned leaf."""
-        return self.leaves if self.scope.is_level else (self,)
+        return self.own_leaves if self.scope.is_level else (self,)
 
     @property
     def is_kept(self) -> bool:
         """Whether the upgrade added this rule, to keep a side effect of a raw override that replaced a whole block."""
-        return self.scope.is_level and not (self.sent or self.parent)
+        return self.scope.is_level and not (self.sent or self.parent or self.implied)
 
     @cached_property
     def lists(self) -> Mapping[KeyPath, Json]:
@@ -229,7 +255,7 @@ class Rule:
         """The sort key for applying rules: the last one wins."""
         rank = get_args(ScopeKind).index(self.scope.kind), len(self.scope.levels) if self.scope.is_level else 0
         depth, name = len(self.parent or self.key), natural_sort_key(self.scope.name)
-        return rank, depth, self.expires_at is not None, self.key, name, self.data_source or ""
+        return rank, not self.is_implied, depth, self.expires_at is not None, self.key, name, self.data_source or ""
 
     @cached_property
     def provenance(self) -> Provenance:
@@ -260,8 +286,9 @@ class Rule:
         return other.id in {self.id, self.id._replace(is_temporary=True)}
 
     def has_same_effect(self, other: Rule) -> bool:
-        """Return whether two rules differ at most in their owner, reason and masking."""
-        return replace(self, manager=other.manager, sensitive=other.sensitive, reason=other.reason) == other
+        """Return whether two rules differ at most in their owner and reason, and in what validation adds."""
+        fields = {name: getattr(other, name) for name in ("manager", "reason", "sensitive", "implied")}
+        return replace(self, **fields) == other
 
     def takes_over(self, other: Rule) -> bool:
         """Return whether this rule is the same as ``other``, but has a different owner (an overrides file).

@@ -14,7 +14,7 @@ from configdb_sync.core.inventory.selection import Names, parse_names
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope, Target
 from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.report.results import ChangeResult, RawResult
 from configdb_sync.core.overrides.validate.rules import Proposal, RuleConflictError
@@ -114,6 +114,18 @@ def clear_overrides(editor: OverrideEditor, *, reason: str | None, confirmed: Ch
     invalid_blocks = editor.adopt(editor.read_rules()).rejections
     request = ChangeRequest("clear", lambda _: (), reason, check_confirmed, discarded=invalid_blocks, adopts_all=True)
     return RawResult(**vars(editor.change(request)))
+
+
+def resolve_keys(
+    editor: OverrideEditor, current: RuleSet, scopes: Collection[Scope], keys: Sequence[KeyPath]
+) -> Sequence[KeyPath]:
+    """Return keys as their rules spell them, because setting a key stores it as the nodes' files spell it."""
+    interpolator, rule_keys = editor.open_validator(current).interpolator, {}
+    for rule in current.rules:
+        if rule.scope in scopes and "%{" in "".join(rule.key):
+            for node in editor.select_nodes([Target(rule.scope)])[:1]:
+                rule_keys[tuple(interpolator.read(node, list(rule.key)))] = rule.key
+    return [rule_keys.get(key, key) for key in keys]
 
 
 def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[KeyPath]) -> list[Rule]:

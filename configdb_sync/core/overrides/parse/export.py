@@ -9,7 +9,7 @@ from datetime import datetime
 from msgspec import UNSET
 
 from configdb_sync.basics.common.clock import generate_run_id
-from configdb_sync.basics.common.jsonvalues import hash_value, is_json_equal
+from configdb_sync.basics.common.jsonvalues import dumps, hash_value, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import parse_key
@@ -38,19 +38,17 @@ def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterabl
     The proposal becomes an entry in an exported overrides file. Flags that skip validation, such as ``new_key`` and
     ``change_type``, are set only where needed, so that validation still catches mistakes in later edits of the file.
     """
+    interpolate = any(mark in dumps(rule.value) for mark in (("%{", "$") if rule.option_parameters else ("%{",)))
     nodes_in_scope = [
         data for data in nodes if rule.scope.matches(data.node) and not is_for_missing_service(data, rule)
     ]
     if nodes_in_scope:
         for new_key, change_type in ((False, False), (True, False), (False, True)):
-            proposal = Proposal(rule, new_key=new_key, change_type=change_type)
+            proposal = Proposal(rule, new_key=new_key, change_type=change_type, interpolate=interpolate)
             with suppress(InvalidRuleError):
-                if (
-                    validate_and_convert_value(proposal, nodes_in_scope, find_parent_rules(rule, rules), now, ())
-                    == rule
-                ):
+                if validate_and_convert_value(proposal, nodes_in_scope, find_parent_rules(rule, rules), now) == rule:
                     return proposal
-    return Proposal(rule, new_key=True, new_node=not nodes_in_scope, change_type=True)
+    return Proposal(rule, new_key=True, new_node=not nodes_in_scope, change_type=True, interpolate=interpolate)
 
 
 def assign_secret_variables(rules: Iterable[Rule], masker: Masker) -> dict[Rule, str]:
@@ -90,6 +88,7 @@ def build_entry(proposal: Proposal, variable: str | None = None) -> Entry:
         new_key=proposal.new_key,
         new_node=proposal.new_node,
         change_type=proposal.change_type,
+        interpolate=proposal.interpolate,
         **get_copied_fields(rule),
     )
 
@@ -127,5 +126,7 @@ def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
         text=format_file(content),
         rules=rules,
         variables={variable: rule for rule, variable in variables_by_rule.items() if not rule.is_expired(view.now)},
-        omitted=tuple(leaf for leaf in view.adopt(rule_set).rule_set.leaves if leaf.scope.is_level),
+        omitted=tuple(
+            leaf for rule in view.adopt(rule_set).rule_set.rules if rule.scope.is_level for leaf in rule.shown
+        ),
     )

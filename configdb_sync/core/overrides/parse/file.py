@@ -33,7 +33,7 @@ _MAX_NAME_LENGTH = 200
 
 _TRANSLATED_FIELDS = frozenset({"scope", "key", "value", "remove", "expires_at", "sensitive"})
 """The rule fields that have a different name or form in an overrides file."""
-_IMPLIED_FIELDS = frozenset({"author", "created_at", "manager", "sent", "parent"})
+_IMPLIED_FIELDS = frozenset({"author", "created_at", "manager", "sent", "parent", "implied"})
 """The rule fields that are not in an overrides file, and are filled in when the file is applied."""
 _COPIED_FIELDS = [member for member in fields(Rule) if member.name not in _TRANSLATED_FIELDS | _IMPLIED_FIELDS]
 """The rule fields, such as ``reason``, that are copied unchanged to and from an overrides file.
@@ -89,6 +89,7 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
         False
     )
     change_type: Annotated[bool, Meta(description="Do not convert the value to the type it replaces.")] = False
+    interpolate: Annotated[bool, Meta(description="Accept %{...} and $name as references, even in a secret.")] = False
 
     def __post_init__(self) -> None:
         if [self.all, self.role is not None, self.node is not None].count(True) != 1:

@@ -62,6 +62,7 @@ class ApplyOptions:
     new_key: bool = False
     new_node: bool = False
     change_type: bool = False
+    interpolate: bool = False
     replace_damaged: bool = False
     ownership: Ownership = Ownership.SHARE
     check: Callable[[RuleSet], None] = lambda _rule_set: None
@@ -114,6 +115,9 @@ def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: A
         adopts_all=file.content.complete,
     )
     result = editor.change(request)
+    # The stored key of an entry may have another spelling, so compare with the rules that the entries became.
+    declared = [Proposal(status.override) for status in result.statuses if isinstance(status.override, Rule)]
+    file_edit = replace(file_edit, proposals=[*file_edit.proposals, *declared])
     undeclared_rules = () if options.prune else file_edit.find_undeclared(old_rule_set)
     unmanaged_rules = file_edit.find_unmanaged(old_rule_set)
     if file.is_openstack_config:
@@ -121,13 +125,14 @@ def apply_overrides_file(editor: OverrideEditor, file: OverridesFile, options: A
         undeclared_rules, unmanaged_rules = (), ()
     has_other_rules = any(not rule.is_expired(editor.now) for rule in (*undeclared_rules, *unmanaged_rules))
     is_changed = result.replaced_damaged or (result.change is not None and file_edit.is_difference(result.change))
+    raw_rules = [rule for rule in old_rule_set.rules if rule.scope.is_level and file.content.complete]
     return ApplyResult(
         **vars(result),
         taken_over=file_edit.find_taken_over(result.change) if result.change else (),
         undeclared=undeclared_rules,
         expired_keys=expired_keys,
         unmanaged=unmanaged_rules,
-        raw=tuple(leaf for leaf in old_rule_set.leaves if leaf.scope.is_level and file.content.complete),
+        raw=tuple(leaf for rule in raw_rules for leaf in rule.shown),
         left_out=tuple(map(result.masker.mask_path, file.left_out)),
         has_differences=is_changed or (file.content.complete and has_other_rules),
     )
@@ -193,6 +198,7 @@ def _build_proposal(
         new_key=entry.new_key or options.new_key,
         new_node=entry.new_node or options.new_node,
         change_type=entry.change_type or options.change_type,
+        interpolate=entry.interpolate or options.interpolate,
     )
 
 

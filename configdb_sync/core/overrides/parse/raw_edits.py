@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import combinations
+from itertools import combinations, product, starmap
 
 from configdb_sync.basics.common.jsonvalues import Json, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.names import LevelPath, format_level_path
@@ -16,13 +16,15 @@ from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import edits
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, replace_value, suggest_keys
-from configdb_sync.core.overrides.model.rules import iter_rule_leaves
+from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.model.rules import Scope
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEdit, RawEditor, check_not_bookkeeping
 from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.report.results import RawResult
-from configdb_sync.core.overrides.validate.rules import UnknownKeyError
-from configdb_sync.core.overrides.validate.values import TypeMismatchError, convert_value
+from configdb_sync.core.overrides.validate.keys import resolve_key
+from configdb_sync.core.overrides.validate.types import convert_value
+from configdb_sync.core.overrides.validate.values import TypeMismatchError, UnknownKeyError
 from configdb_sync.errors import SettingsError
 
 _SET_ACTIONS = {VALUES: "config set", OVERRIDES: "config override"}
@@ -86,20 +88,25 @@ def set_keys(
     _check_keys_do_not_overlap(keys)
     node_data = list(documents.view.read_nodes(documents.find_nodes(level_paths), {key[0] for key in keys}))
     new_values: dict[DocumentAddress, dict[KeyPath, Json]] = defaultdict(dict)
+    common_sources: dict[KeyPath, str] = {}
     notes = []
-    for assignment in assignments:
-        key = assignment.key
-        source = data_source
+    interpolator = documents.view.open_validator(documents.rule_set).interpolator
+    for assignment, levels in product(assignments, level_paths):
+        nodes = [data for data in node_data if data.node.levels[: len(levels)] == levels]
+        scope = Scope.for_levels(levels, len(documents.view.inventory.addresses.levels))
+        key, source = resolve_key(assignment.key, scope, data_source, nodes, interpolator), data_source
         if source is None:
-            source = _find_common_source(documents, node_data, key)
+            source = common_sources[key] = common_sources.get(key) or _find_common_source(documents, node_data, key)
             notes.append(f"Puppet reads {format_key(key)} from {source}.")
-        for levels in level_paths:
-            address = documents.locate(levels, source)
-            replaced_values = _find_values_to_replace(documents, node_data, levels, source, key, new_key=new_key)
-            value = assignment.value
-            if not change_type:
-                value = _convert_assignment(assignment, replaced_values)
-            new_values[address][key] = value
+        address = documents.locate(levels, source)
+        replaced_values = list(starmap(interpolator.read, _iter_replaced_values(nodes, source, key)))
+        # If the level has no nodes, the key cannot be checked for typos, so any key is accepted.
+        if nodes and not replaced_values and not new_key:
+            raise UnknownKeyError(
+                f"no node at {format_level_path(levels)} has the key {format_key(key)} in {source}",
+                hint=f"{_format_suggestions(documents, nodes, key)}use `new_key` to add it",
+            )
+        new_values[address][key] = assignment.value if change_type else _convert_assignment(assignment, replaced_values)
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
         for key, value in new_values[address].items():
@@ -109,30 +116,6 @@ def set_keys(
     raw_edits = [RawEdit(address, kind, partial(update, address), new_values[address]) for address in new_values]
     result = documents.write(raw_edits, ChangeRequest(_SET_ACTIONS[kind], reason=reason), change_type=change_type)
     return replace(result, notes=(*dict.fromkeys(notes), *result.notes))
-
-
-def _find_values_to_replace(
-    documents: RawDocuments,
-    node_data: Sequence[NodeData],
-    levels: LevelPath,
-    source: str,
-    key: KeyPath,
-    *,
-    new_key: bool,
-) -> list[Json]:
-    """Return a key's current values on the nodes at or below a level.
-
-    Raises ``UnknownKeyError`` if no node has the key and ``new_key`` is false.
-    """
-    nodes_below = [data for data in node_data if data.node.levels[: len(levels)] == levels]
-    values = list(_iter_replaced_values(nodes_below, source, key))
-    # If the level has no nodes, the key cannot be checked for typos, so any key is accepted.
-    if nodes_below and not values and not new_key:
-        raise UnknownKeyError(
-            f"no node at {format_level_path(levels)} has the key {format_key(key)} in {source}",
-            hint=f"{_format_suggestions(documents, nodes_below, key)}use `new_key` to add it",
-        )
-    return values
 
 
 def delete_value(
@@ -203,7 +186,7 @@ def _list_overridden_keys(documents: RawDocuments, address: DocumentAddress) -> 
     """Return the top-level keys of an overrides document, followed by the keys in them that it sets."""
     document = documents.read(address, OVERRIDES)
     if documents.has_rules(address, OVERRIDES):
-        keys = [leaf.key for leaf in iter_rule_leaves(documents.list_rules(address))]
+        keys = [leaf.key for rule in documents.list_rules(address) for leaf in rule.own_leaves]
     else:
         base = documents.read_base(address)
         keys = list(find_changed_paths({key: base[key] for key in document if key in base}, document))
@@ -247,14 +230,14 @@ def _find_values_by_source(data: NodeData, key: KeyPath) -> dict[str, Json]:
     return values_by_source
 
 
-def _iter_replaced_values(node_data: Iterable[NodeData], source: str, key: KeyPath) -> Iterator[Json]:
+def _iter_replaced_values(node_data: Iterable[NodeData], source: str, key: KeyPath) -> Iterator[tuple[Node, Json]]:
     """Yield each node's existing value, if any, that would be replaced or hidden by setting ``key`` in ``source``."""
     for data in node_data:
         values = _find_values_by_source(data, key)
         if source in values:
-            yield values[source]
+            yield data.node, values[source]
         elif values and source.startswith("override/"):  # These files are meant to hide keys in other files.
-            yield next(iter(values.values()))
+            yield data.node, next(iter(values.values()))
 
 
 def _find_common_source(documents: RawDocuments, node_data: Sequence[NodeData], key: KeyPath) -> str:

@@ -16,7 +16,6 @@ from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError, RuleSet
 from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope, Target, iter_rule_leaves
-from configdb_sync.core.overrides.model.secrets import is_secret_key
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
 from configdb_sync.core.overrides.plan.preview import (
     ValueChanges,
@@ -33,25 +32,20 @@ from configdb_sync.core.overrides.report.rule_readers import (
     find_fragment_warnings,
     find_late_writer_warnings,
     find_reader_warnings,
-    list_reading_tasks,
+    list_tasks_of_rule,
 )
 from configdb_sync.core.overrides.report.warnings import (
     OverrideWarning,
-    find_interpolation_warnings,
-    find_logging_warnings,
-    find_other_name_warnings,
 )
 from configdb_sync.core.overrides.tracking.states import NodeState
-from configdb_sync.core.overrides.validate.ownership import check_restored_rules, is_in_the_way, resolve_ownership
-from configdb_sync.core.overrides.validate.raw_blocks import validate_raw_block
+from configdb_sync.core.overrides.validate.ownership import check_restored_rules, resolve_ownership
 from configdb_sync.core.overrides.validate.rules import (
     Proposal,
     check_conflicts,
     check_proposal,
     check_services,
-    find_parent_rules,
-    validate_and_convert_value,
 )
+from configdb_sync.core.overrides.validate.validator import list_implied_names
 from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_reason
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.readers.model import ReaderMap
@@ -160,14 +154,15 @@ class ChangePlanner(OverrideView):
         other_rules = [entry for entry in entries if isinstance(entry, Rule)]
         _check_ids_are_unique([*other_rules, *(proposal.rule for proposal in proposals)])
         check_restored_rules(current.rules, other_rules, self.now)
-        new_proposals = _select_new_values(proposals, current)
-        for proposal in new_proposals:
+        for proposal in _select_new_values(proposals, current):
             if not proposal.rule.sent:
                 check_proposal(proposal, self.inventory, self.storage.data_sources)
 
         # A requested rule is a target even if it is unchanged, because its state is reported.
         edited_rules = {*current.rules}.symmetric_difference(other_rules).union(proposal.rule for proposal in proposals)
         edited = {*(Target(rule.scope, rule.key[0], rule.id.data_source) for rule in edited_rules), *request.discarded}
+        for rule in edited_rules:
+            edited.update(Target(rule.scope, key[0]) for _, key in (*rule.implied, *list_implied_names(rule)))
         edited.update(Target(Scope.for_levels(block.levels, 0), block.key) for block in request.blocks)
         concerns_holds = not current.watched_keys.isdisjoint(target.key for target in edited)
         # The change may create or delete a hold, which affects all of its keys on any node.
@@ -179,7 +174,11 @@ class ChangePlanner(OverrideView):
         stored_data = self.read_targets(targets)
         node_data = [reduce(NodeData.with_values, request.values, data) for data in stored_data]
 
-        requested, secret_keys = self._validate(proposals, new_proposals, current, node_data)
+        requested, secret_keys = self._validate(proposals, current, node_data)
+        # A key may have been resolved to that of an existing rule.
+        _check_ids_are_unique(requested)
+        requested_ids = {rule.id for rule in requested}
+        other_rules = [rule for rule in other_rules if rule.id not in requested_ids]
         rules = resolve_ownership(current.rules, [*other_rules, *requested], requested, request.ownership, self.now)
         rules = _keep_authors(rules, current)
         change = self.build_change(request, current, rules)
@@ -205,45 +204,25 @@ class ChangePlanner(OverrideView):
         return Plan(rule_set, stored_data, adoption, self._add_readers(result, [data.node for data in node_data]), held)
 
     def _validate(
-        self,
-        proposals: Sequence[Proposal],
-        new_proposals: Sequence[Proposal],
-        current: RuleSet,
-        node_data: Sequence[NodeData],
+        self, proposals: Sequence[Proposal], current: RuleSet, node_data: Sequence[NodeData]
     ) -> tuple[list[Rule], set[KeyPath]]:
         """Validate the new values against the nodes. Return the rules of all proposals, and their secret keys."""
+        scopes = {proposal.rule.scope for proposal in proposals}
+        nodes = {scope: [data for data in node_data if scope.matches(data.node)] for scope in scopes}
+        validator = replace(
+            self.open_validator(current), reader_map=self.reader_map, secret_options=self.secret_options
+        )
+        proposals = [validator.resolve_keys(proposal, nodes[proposal.rule.scope]) for proposal in proposals]
+        new_proposals = _select_new_values(proposals, current)
         check_services(new_proposals, node_data)
-        new_rules = {proposal.rule for proposal in new_proposals}
+        validator = replace(validator, proposed={proposal.rule for proposal in new_proposals})
         rules, secret_keys = [], set()
         for proposal in proposals:
-            rule = proposal.rule
-            check_reason(rule.reason)
-            nodes = [data for data in node_data if rule.scope.matches(data.node)]
-            read_samples = partial(self.storage.read_sample_documents, self.inventory, rule.scope)
-            if rule.sent:
-                rule = validate_raw_block(
-                    proposal,
-                    current,
-                    self.inventory,
-                    nodes,
-                    self.now,
-                    read_samples=read_samples,
-                    reader_map=self.reader_map,
-                )
-            elif rule in new_rules:
-                # One change may set both a mapping and a key in it.
-                known_rules = [*current.rules, *find_parent_rules(rule, new_rules)]
-                # Such a rule is either taken over, or the reason to refuse this one.
-                known_rules = [other for other in known_rules if not is_in_the_way(other, rule)]
-                rule = validate_and_convert_value(
-                    proposal, nodes, known_rules, self.now, read_samples(), reader_map=self.reader_map
-                )
-            for key in {rule.key, *(leaf.key for leaf in rule.leaves)}:
-                documents = (document for data in nodes for document in data.values.values())
-                if key in self.secret_options or is_secret_key(key, documents):
-                    secret_keys.add(key)
-            is_sensitive = rule.sensitive or rule.key in secret_keys
-            rules.append(replace(rule, sensitive=is_sensitive, replace=rule.replace and isinstance(rule.value, dict)))
+            check_reason(proposal.rule.reason)
+            members = nodes[proposal.rule.scope]
+            if rule := validator.validate(proposal, members, is_new=proposal.rule in validator.proposed):
+                rules.append(rule)
+                secret_keys |= validator.find_secret_keys(rule, members)
         return rules, secret_keys
 
     def _preview(
@@ -267,16 +246,8 @@ class ChangePlanner(OverrideView):
             masker = self.storage.load_masker(self.base_masker, rule_set)
         value_changes = ValueChanges(masker.with_secrets_in(edit.after for edit in request.values))
         leaves = set(iter_rule_leaves(rules))
-        active_rules = [rule for rule in rule_set.leaves if not rule.is_expired(self.now)]
         states: dict[Rule, dict[str, NodeState]] = defaultdict(dict)
-
-        # These warnings are about the rules themselves, so their lists of nodes stay empty.
         warnings: dict[OverrideWarning, list[str]] = defaultdict(list)
-        for warning in (
-            *find_interpolation_warnings(rules),
-            *find_logging_warnings(iter_rule_leaves(rules), rule_set, masker),
-        ):
-            warnings[warning] = []
 
         for stored, data in zip(stored_data, node_data, strict=True):
             rendering = render(data, rule_set, self.now)
@@ -291,7 +262,6 @@ class ChangePlanner(OverrideView):
             for warning in chain(
                 iter_node_warnings(before, rendering, leaves),
                 dict.fromkeys(find_fragment_warnings(rendering, self.reader_map)),
-                find_other_name_warnings(data, node_rules, active_rules),
                 find_value_warnings(request.values, rendering, masker),
             ):
                 warnings[warning].append(data.node.id)
@@ -319,9 +289,9 @@ class ChangePlanner(OverrideView):
 
         readers, warnings = {}, dict(result.warnings)
         if self.reader_map is not None:
-            list_tasks = cache(partial(list_reading_tasks, self.reader_map))
+            list_tasks = cache(partial(list_tasks_of_rule, self.reader_map))
             for rule, affected_nodes in nodes_by_rule.items():
-                readers[rule] = {node.id: list_tasks(rule.key, node.roles) for node in affected_nodes}
+                readers[rule] = {node.id: list_tasks(rule, node.roles) for node in affected_nodes}
             set_keys = [status.key for status in result.statuses]
             warnings |= find_late_writer_warnings(set_keys, result.value_changes, nodes, self.reader_map)
         for rule, affected_nodes in nodes_by_set_rule.items():

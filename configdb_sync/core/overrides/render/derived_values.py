@@ -99,6 +99,8 @@ _COPIES = (
 )
 """The input and result paths of the entries in ``DERIVED_KEYS`` whose values the task copies unchanged."""
 
+_INPUTS_BY_COPY = {tuple(copy.split(".")): tuple(name.split(".")) for name, copy in _COPIES}
+
 _COMPUTATIONS = (
     ("ceilometer.enabled", "apache_ports"),
     ("network_metadata.nodes", "*_nodes"),
@@ -128,12 +130,16 @@ _INPUTS_WITH_OTHER_READERS = (
 )
 """The inputs in ``_COPIES`` that other tasks also read, so that an override of the copy reaches only some tasks."""
 
-_OTHER_NAMES: Mapping[KeyPath, KeyPath] = {
-    ("default_log_levels",): ("*::default_log_levels",),
-    ("roles",): ("node", "node_roles"),
-    ("node", "node_roles"): ("roles",),
+_LOGGING_MODULES = (
+    *("aodh", "ceilometer", "cinder", "glance::api", "glance::registry", "heat", "ironic", "keystone", "murano"),
+    *("nova", "sahara"),
+)
+_OTHER_NAMES: Mapping[KeyPath, Sequence[KeyPath]] = {
+    ("default_log_levels",): [(f"{module}::logging::default_log_levels",) for module in _LOGGING_MODULES],
+    ("roles",): [("node", "node_roles")],
+    ("node", "node_roles"): [("roles",)],
 }
-"""Results of the task that it also stores under other names. The first part of such a name is a glob pattern."""
+"""Results of the task that it also stores under other names, in fuel-library 9.0 to 11."""
 
 OPTIONAL_INPUTS = frozenset({("rabbit", "user"), ("storage", "tuning_settings")})
 """Nested keys that the ``globals`` task uses as inputs, although Fuel does not write them to its base files."""
@@ -272,29 +278,25 @@ def iter_results(input_key: KeyPath, derived_key: str) -> Iterator[tuple[KeyPath
             yield result_path, False
 
 
-def list_other_names(key: KeyPath, globals_keys: Collection[str]) -> list[KeyPath]:
-    """Return the other keys under which tasks read the same setting, and that an override of ``key`` cannot reach.
+def list_other_names(key: KeyPath) -> list[KeyPath]:
+    """Return the other keys under which tasks read the same setting, and that an override of ``key`` must change too.
 
     The copies of an input are omitted, because the ``globals`` task updates them. So are keys that only happen to be
-    equal, such as ``cinder_nodes`` and ``glance_nodes``. ``globals_keys`` are the derived keys that the node has.
+    equal, such as ``cinder_nodes`` and ``glance_nodes``.
 
-    >>> list_other_names(("default_log_levels", "amqp"), ["default_log_levels", "nova::logging::default_log_levels"])
-    [('nova::logging::default_log_levels', 'amqp')]
-    >>> list_other_names(("neutron_config", "L2", "base_mac"), ["neutron_config"])
+    >>> ("nova::logging::default_log_levels", "amqp") in list_other_names(("default_log_levels", "amqp"))
+    True
+    >>> list_other_names(("neutron_config", "L2", "base_mac"))
     [('quantum_settings', 'L2', 'base_mac')]
     """
-    if key[0] not in globals_keys:
-        return []
-    for path, (pattern, *nested_names) in _OTHER_NAMES.items():
+    for path, names in _OTHER_NAMES.items():
         if is_prefix(path, key):
-            names = sorted(name for name in globals_keys if fnmatchcase(name, pattern))
-            return [(name, *nested_names, *key[len(path) :]) for name in names]
+            return [(*name, *key[len(path) :]) for name in names]
     # If a copy contains another one, as `neutron_config` does, the innermost one is the origin of the value.
-    inputs_by_copy = {tuple(copy.split(".")): tuple(name.split(".")) for name, copy in _COPIES}
-    copy_path = max((path for path in inputs_by_copy if is_prefix(path, key)), key=len, default=None)
+    copy_path = next((key[:depth] for depth in range(len(key), 0, -1) if key[:depth] in _INPUTS_BY_COPY), None)
     if copy_path is None:
         return []
-    input_key = (*inputs_by_copy[copy_path], *key[len(copy_path) :])
+    input_key = (*_INPUTS_BY_COPY[copy_path], *key[len(copy_path) :])
     is_read = any(is_prefix(tuple(name.split(".")), input_key) for name in _INPUTS_WITH_OTHER_READERS)
     return [input_key] if is_read else []
 

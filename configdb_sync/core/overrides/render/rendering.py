@@ -277,6 +277,9 @@ def render_overrides(data: NodeData, leaves: Iterable[Rule], raw_rules: Iterable
 def is_applicable(data: NodeData, rule: Rule) -> bool:
     """Return whether a rule applies to a node. A raw override may be in a data source that only another tool uses."""
     has_source = not rule.scope.is_level or rule.data_source in data.values
+    if rule.is_implied and rule.key[0] != CONFIGURATION_KEY and (rule.key[1:] or rule.parent or rule.data_source):
+        # A part of a mapping must not be added to a file, where it would hide the rest.
+        has_source = any(rule.data_source in {None, source} for source in get_blocks(data.values, rule.key[0]))
     return has_source and rule.scope.matches(data.node) and not is_for_missing_service(data, rule)
 
 

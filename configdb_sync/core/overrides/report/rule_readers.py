@@ -38,6 +38,12 @@ def list_reading_tasks(reader_map: ReaderMap, key: KeyPath, roles: Collection[st
     return () if tasks <= {GLOBALS_TASK} else tuple(sorted(tasks, key=lambda task: (task != GLOBALS_TASK, task)))
 
 
+def list_tasks_of_rule(reader_map: ReaderMap, rule: Rule, roles: Collection[str] | None) -> tuple[str, ...]:
+    """Like ``list_reading_tasks``, for a rule's key and the keys that it implies."""
+    keys = (rule.key, *(key for _, key in rule.implied))
+    return tuple(dict.fromkeys(task for key in keys for task in list_reading_tasks(reader_map, key, roles)))
+
+
 def find_reader_warnings(
     rule: Rule, tasks_by_node_id: Mapping[str, tuple[str, ...]], reader_map: ReaderMap | None
 ) -> Iterator[OverrideWarning]:

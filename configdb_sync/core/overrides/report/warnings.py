@@ -11,18 +11,16 @@ from datetime import datetime
 from enum import StrEnum
 from itertools import product
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, dumps_canonical, find_changed_paths, is_json_equal
-from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.wording import format_names, format_node_ids
-from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.inventory.keys import get_value, is_prefix
+from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.failures import FailedValue
 from configdb_sync.core.overrides.model.holds import FAILURE_HINT, UNFINISHED_HINT
 from configdb_sync.core.overrides.model.ledger import ChangedList, CopiedValue, compute_digest
-from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, Scope
 from configdb_sync.core.overrides.options.service_options import iter_option_parameters
 from configdb_sync.core.overrides.render.derived_values import (
@@ -30,7 +28,6 @@ from configdb_sync.core.overrides.render.derived_values import (
     GLOBALS,
     find_stale_copies,
     is_read_by_globals_task,
-    list_other_names,
     select_affected_patterns,
 )
 from configdb_sync.core.overrides.render.desired_options import find_blocking_entries, list_desired_options
@@ -60,7 +57,6 @@ class WarningKind(StrEnum):
     HELD_BACK = "held-back"
     GLOBALS_INPUT = "globals-input"
     GLOBALS_STALE = "globals-stale"
-    OTHER_NAME = "other-name"
     NO_READER = "no-reader"
     LATE_WRITER = "late-writer"
     NO_SERVICE = "no-service"
@@ -74,7 +70,6 @@ class WarningKind(StrEnum):
     ROLE_MISMATCH = "role-mismatch"
     INTERPOLATED = "interpolated"
     NO_EFFECT = "no-effect"
-    LOGGED_SECRET = "logged-secret"  # noqa: S105  # a name, not a secret
 
 
 @dataclass(frozen=True)
@@ -204,26 +199,6 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule]) -> Iterat
             yield from (OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message) for message in messages)
 
 
-def find_other_name_warnings(
-    data: NodeData, overrides: Iterable[Rule], rules: Iterable[Rule]
-) -> Iterator[OverrideWarning]:
-    """Yield a warning for each override of a setting that tasks also read under other names.
-
-    A name is omitted if one of the active ``rules`` covers it on the node.
-    """
-    names_by_key = {override.key: list_other_names(override.key, data.globals_keys or ()) for override in overrides}
-    if not any(names_by_key.values()):
-        return
-    covered_keys = [rule.key for rule in rules if rule.scope.matches(data.node)]
-    for key, names in names_by_key.items():
-        if missed := [name for name in names if not any(is_prefix(covered, name) for covered in covered_keys)]:
-            message = (
-                f"the override of {format_key(key)} does not reach the tasks that read this setting under another"
-                f" name; to reach them, also override {', '.join(map(format_key, missed))}"
-            )
-            yield OverrideWarning(WarningKind.OTHER_NAME, key, message)
-
-
 def find_undeclared_source_warnings(data: NodeData) -> Iterator[OverrideWarning]:
     """Yield a warning for each overridden key that was synced to a file that is no longer a data source.
 
@@ -236,20 +211,6 @@ def find_undeclared_source_warnings(data: NodeData) -> Iterator[OverrideWarning]
                 " override of this key, to the data_sources setting again"
             )
             yield OverrideWarning(WarningKind.BLOCKED, entry.key, message, data_source=entry.data_source)
-
-
-def find_interpolation_warnings(overrides: Iterable[Rule]) -> Iterator[OverrideWarning]:
-    """Yield a warning for each override whose value contains ``%{``, which starts a Hiera interpolation.
-
-    A generated password may contain these characters by chance.
-    """
-    for override in overrides:
-        if "%{" in dumps_canonical(override.value):
-            message = (
-                f"the value of {format_key(override.key)} contains %{{, and Hiera replaces %{{...}} with a variable or"
-                " with nothing; unless you intend that, choose another value"
-            )
-            yield OverrideWarning(WarningKind.INTERPOLATED, override.key, message)
 
 
 def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterator[OverrideWarning]:
@@ -269,20 +230,6 @@ def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterato
                 " services itself"
             )
             yield OverrideWarning(WarningKind.OPTION_VALUE, key, message)
-
-
-def find_logging_warnings(rules: Iterable[Rule], rule_set: RuleSet, masker: Masker) -> Iterator[OverrideWarning]:
-    """Yield a warning for each secret option whose value Puppet may log.
-
-    Setting the option's ``secret`` parameter keeps the value out of the log. The parameter is not added automatically,
-    because some Puppet resource types do not support it.
-    """
-    for rule in rules:
-        flag_key = (*rule.key[:-1], "secret")
-        is_secret_option = get_option_title(rule.key) and masker.is_secret(rule.key)
-        if is_secret_option and all(other.key != flag_key for other in rule_set.leaves):
-            message = f"Puppet may log the value on the nodes, unless you also set {format_key(flag_key)}=true"
-            yield OverrideWarning(WarningKind.LOGGED_SECRET, rule.key, message)
 
 
 def find_expiry_warnings(

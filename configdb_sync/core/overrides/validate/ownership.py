@@ -95,13 +95,13 @@ def is_in_the_way(other: Rule, rule: Rule) -> bool:
     """Return whether another owner's rule puts a scalar or a list where ``rule`` needs a mapping."""
     if other.scope != rule.scope or other.manager == rule.manager:
         return False
-    parents = (leaf for leaf in other.leaves if is_prefix(leaf.key, rule.key[:-1]))
+    parents = (leaf for leaf in other.own_leaves if is_prefix(leaf.key, rule.key[:-1]))
     return any(not isinstance(leaf.value, dict | None) for leaf in parents)
 
 
 def _find_overlaps(rule: Rule, other: Rule) -> set[Rule]:
     """Return the leaves of ``rule`` that cover a part of the other rule, or are covered by it."""
-    pairs = product(rule.leaves, other.leaves)
+    pairs = product(rule.own_leaves, other.own_leaves)
     return {leaf for leaf, other_leaf in pairs if _covers(leaf, other_leaf) or _covers(other_leaf, leaf)}
 
 
@@ -114,7 +114,7 @@ def _give_way(rule: Rule, winner: Rule) -> list[Rule]:
     is_partial = winner.expires_at or all(len(leaf.key) < len(winner.key) for leaf in losing)
     if rule.precedence < winner.precedence and is_partial and not is_in_the_way(rule, winner):
         return [rule]
-    rest = {leaf.key: leaf.value for leaf in rule.leaves if leaf not in losing}
+    rest = {leaf.key: leaf.value for leaf in rule.own_leaves if leaf not in losing}
     return [replace(rule, value=get_value(build_mapping(rest), rule.key))] if rest else []
 
 

@@ -8,40 +8,31 @@ This module performs no I/O.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 
 from configdb_sync.basics.common.jsonvalues import (
     ABSENT,
-    Document,
-    Json,
     JsonOrAbsent,
-    dumps,
     find_changed_paths,
     is_json_equal,
 )
-from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import (
     get_value,
-    guess_option_key,
     is_prefix,
     iter_leaves,
     overlaps_any,
-    parse_key,
 )
-from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.model.raw_documents import RawDocument, build_mapping, is_copy
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import find_base_block, get_blocks, render_overrides
-from configdb_sync.core.overrides.validate.rules import Proposal, check_proposal, validate_and_convert_value
+from configdb_sync.core.overrides.validate.rules import Proposal
 from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_value
-from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.errors import ConfigDBSyncError
 
 
 def select_replaced_rules(
@@ -64,22 +55,23 @@ def select_replaced_rules(
 def validate_raw_block(
     proposal: Proposal,
     rule_set: RuleSet,
-    inventory: Inventory,
     nodes: Sequence[NodeData],
     now: datetime,
     *,
-    read_samples: Callable[[], Iterable[Document]],
-    reader_map: ReaderMap | None = None,
+    resolve: Callable[[Rule], Rule],
+    validate: Callable[[Proposal], Rule],
 ) -> Rule:
     """Return the rule for a raw block, whose value has only the pinned leaves. Raises ``SettingsError``.
 
-    ``nodes`` are those in the rule's scope, and ``read_samples`` returns some of their complete documents.
+    ``resolve`` spells a rule's keys as the files do, and ``validate`` checks and converts the leaves that change.
     """
     rule = proposal.rule
-    nodes = [data for data in nodes if rule.data_source in data.values]
-    related_rules = [other for other in rule_set.rules if other.key[0] == rule.key[0]]
+    related_rules = [
+        other for other in rule_set.rules if any(leaf.key[0] == rule.key[0] for leaf in (other, *other.leaves))
+    ]
     old = next((other for other in related_rules if other.id == rule.id and other.sent), None)
-    old_sent, old_values = (old.sent, {leaf.key: leaf.value for leaf in old.leaves}) if old else ({}, {})
+    old_sent = {rule.key[0]: resolve(replace(old, value=get_value(old.sent, old.key))).value} if old else {}
+    old_values = {leaf.key: leaf.value for leaf in old.own_leaves} if old else {}
     current = _list_current_blocks(rule, [other for other in related_rules if other is not old], nodes, now)
     retired = {(entry.key, entry.digest) for data in nodes for entry in data.ledger.retired if entry.key[1:]}
     pinned, changed = {}, {}
@@ -90,23 +82,21 @@ def validate_raw_block(
         elif any(is_prefix(key, path) for path in proposal.named) or not (
             is_same or is_copy(key, leaf, current) or (key, compute_digest(leaf)) in retired
         ):
-            _check_not_a_path(key, nodes, read_samples)
             check_value(key, leaf)
             changed[key] = leaf
     if len(pinned) + len(changed) < len(list(iter_leaves(rule.value))):
         _check_not_copied_from_one_node(rule, changed.keys() - {*proposal.named}, nodes)
     if changed:
         proposal = replace(proposal, rule=replace(rule, value=build_mapping(changed)[rule.key[0]], sent=None))
-        check_proposal(proposal, inventory, [rule.data_source or ""])
-        converted = validate_and_convert_value(proposal, nodes, related_rules, now, (), reader_map=reader_map)
-        pinned |= iter_leaves(converted.value, rule.key)
+        pinned |= iter_leaves(validate(proposal).value, rule.key)
     rule = replace(rule, value=build_mapping(pinned).get(rule.key[0], {}), replace=pinned == {rule.key: {}})
     return old if old and is_json_equal([old.sent, old.value], [rule.sent, rule.value]) else rule
 
 
 def describe_refusal(error: ConfigDBSyncError) -> str:
-    """Return an error's text for a client of ConfigDB's API, which has no parameter that allows another type."""
-    return str(error).replace("`change_type`", "`configdb-sync config override --set KEY=VALUE --change-type`")
+    """Return an error's text for a client of ConfigDB's API, which has no parameters that waive a check."""
+    text = str(error).replace("`change_type`", "`configdb-sync config override --set KEY=VALUE --change-type`")
+    return text.replace("`interpolate`", "`configdb-sync override set KEY=VALUE --all --interpolate`")
 
 
 def _list_current_blocks(
@@ -139,28 +129,4 @@ def _check_not_copied_from_one_node(rule: Rule, keys: Iterable[KeyPath], nodes: 
             raise InvalidRuleError(
                 f"{format_key(key)} has Fuel's value for only some nodes, so the block seems to be copied from one",
                 hint=f"send only the keys in {format_key(rule.key)} that all nodes should get",
-            )
-
-
-def _check_not_a_path(
-    key: KeyPath, nodes: Collection[NodeData], read_samples: Callable[[], Iterable[Document]]
-) -> None:
-    """Raise ``InvalidRuleError`` if a new name in ``key`` is really the path of an existing key or a service option.
-
-    In a document, ``rabbit.user`` and ``nova.conf:DEFAULT/debug`` are literal names, which no task reads.
-    """
-    for depth, name in enumerate(key):
-        path = key[:depth]
-        with suppress(SettingsError):
-            # Somebody may have pasted a whole KEY=VALUE as the name, and the value may be a password.
-            path += parse_key(guess_option_key((name,)) or name.partition("=")[0])
-        documents = (document for data in nodes for document in data.values.values())
-        if len(path) <= depth + 1 or any(get_value(document, key[: depth + 1]) is not ABSENT for document in documents):
-            continue
-        is_option = not depth and path[0] == CONFIGURATION_KEY
-        if is_option or any(get_value(document, path) is not ABSENT for document in read_samples()):
-            nested: Json = build_mapping({path: "VALUE"})
-            raise InvalidRuleError(
-                f"{format_key(path)} is written as one name, which would add a new key instead of changing it",
-                hint=f"nest it, as in {dumps(nested)}",
             )

@@ -5,19 +5,20 @@ This module performs no I/O.
 
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from itertools import chain
+from itertools import chain, starmap
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
+from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.suggestions import find_similar_names, suggest_names
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera import path_template
 from configdb_sync.basics.hiera.data_source_config import PLUGIN_ENTRIES_KEY
 from configdb_sync.basics.hiera.keys import KNOWN_FILES_HINT, KeyPath, format_key, get_option_title
-from configdb_sync.core.inventory.keys import guess_option_key, is_overlapping, is_prefix, suggest_keys
+from configdb_sync.core.inventory.keys import get_value, guess_option_key, is_overlapping, is_prefix, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.core.overrides.model.rules import Rule, iter_rule_leaves, select_active_rules
 from configdb_sync.core.overrides.options import service_options
@@ -31,13 +32,13 @@ from configdb_sync.core.overrides.render.rendering import (
     is_for_missing_service,
 )
 from configdb_sync.core.overrides.report.rule_readers import describe_fragment, find_fragment_readers
+from configdb_sync.core.overrides.validate.secrets import IsSecret, check_not_erased
+from configdb_sync.core.overrides.validate.types import TYPE_NAMES, convert_value, explain_type
 from configdb_sync.core.overrides.validate.values import (
-    TYPE_NAMES,
     InvalidRuleError,
     TypeMismatchError,
+    UnknownKeyError,
     check_target,
-    convert_value,
-    explain_type,
 )
 from configdb_sync.core.readers.model import LookupType, ReaderMap
 
@@ -45,10 +46,6 @@ _IDENTITY_FACTS = ("uid", "deployment_id", "fqdn", "hostname")
 _OPTION_OF_OTHER_FILE = re.compile(r"(?P<file>[\w/-]+\.(cnf|cfg|config|json|py)):")
 _MERGEABLE_TYPES = {LookupType.HASH: ("mapping",), LookupType.ARRAY: ("list", "string")}
 _OPTION_ADVICE = "for a service option, write FILE:SECTION/OPTION, like nova.conf:DEFAULT/debug; otherwise"
-
-
-class UnknownKeyError(InvalidRuleError):
-    """The rule's key does not exist on any node in its scope, and no task on those nodes is known to read it."""
 
 
 class RuleConflictError(InvalidRuleError):
@@ -65,6 +62,7 @@ class Proposal:
         new_node: Accept the rule even if its node or role has not been synced yet, or does not have the service that
             the rule configures.
         change_type: Keep the value's type even if it replaces a value of another type.
+        interpolate: The references in the value are meant, even in a secret.
         named: The keys that the write of a raw override names. They are pinned even if they equal the current value.
     """
 
@@ -73,6 +71,7 @@ class Proposal:
     new_key: bool = False
     new_node: bool = False
     change_type: bool = False
+    interpolate: bool = False
     named: Collection[KeyPath] = ()
 
 
@@ -80,7 +79,7 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
     """Validate a proposed rule as far as possible without reading the nodes' values. Raises ``SettingsError``."""
     rule = proposal.rule
     level_facts = [fact for _, template in inventory.addresses.levels for fact in path_template.parse(template).facts]
-    for leaf in rule.leaves:
+    for leaf in rule.own_leaves:
         check_target(leaf.key, leaf.target)
         if leaf.key[0] in {*_IDENTITY_FACTS, *level_facts} or is_overlapping(leaf.key, PLUGIN_ENTRIES_KEY):
             raise InvalidRuleError(
@@ -126,9 +125,11 @@ def validate_and_convert_value(
     nodes: Sequence[NodeData],
     rules: Collection[Rule],
     now: datetime,
-    sample_documents: Iterable[Document],
+    read_samples: Callable[[], Iterable[Document]] = tuple,
     *,
     reader_map: ReaderMap | None = None,
+    interpolate: Callable[[Node, Json], Json] = lambda _node, value: value,
+    is_secret: IsSecret = is_secret_path,
 ) -> Rule:
     """Validate a proposed rule against the nodes in its scope, and convert its value to the existing value's type.
 
@@ -138,8 +139,8 @@ def validate_and_convert_value(
        rule for ``a.b`` must not create the mapping ``a`` on a node whose manifests rely on a default for ``a``, because
        the default's other keys would be lost.
     2. The key must exist, because a misspelled key would be deployed without any effect. ``new_key`` skips this check.
-    3. The value must have the same type as the value that it replaces, or be convertible to that type. ``change_type``
-       skips this check.
+    3. The value must be convertible to the type of the value that Hiera now reads, and must not erase a secret.
+       ``change_type`` skips this check.
 
     The first two checks always pass if the scope has no nodes. For example, on a node with
     ``{fuel_version: "9.0", workers_max: 2}``::
@@ -151,9 +152,10 @@ def validate_and_convert_value(
 
     Args:
         rules: The current rules. A key that one of these rules added is treated as existing.
-        sample_documents: Documents in which to find similar keys. They are read only if the key is unknown.
+        read_samples: Returns documents in which to find similar keys.
         reader_map: The tasks that may read each key. A top-level key is treated as existing if a task on these nodes
             may read it.
+        interpolate: Returns what Hiera makes of a value on a node.
 
     Returns:
         The proposed rule, in which only the value may have changed.
@@ -162,19 +164,22 @@ def validate_and_convert_value(
         InvalidRuleError: A check failed.
     """
     rule = proposal.rule
-    replaced_values = _try_rule_on_nodes(rule, nodes, rules, now)
+    replaced_values = list(starmap(interpolate, _try_rule_on_nodes(rule, nodes, rules, now)))
     _check_mapping_is_whole(rule, nodes, rules, now, reader_map)
 
     roles = {role for data in nodes for role in data.node.roles}
     if nodes and not replaced_values and not proposal.new_key:
         try:
-            _check_new_key(rule, roles, sample_documents, reader_map)
+            _check_new_key(rule, roles, read_samples(), reader_map)
         except UnknownKeyError as error:
             raise _mention_unread_gap(error, nodes, rule.key[0]) from None
 
     if proposal.change_type:
         return rule
     _check_options_are_single_lines(rule)
+    check_not_erased(rule, replaced_values, is_secret)
+    if get_option_title(rule.key) and _is_fraction(rule.value) and not _is_in_fuel_files(rule.key, nodes):
+        return rule  # That an earlier rule has an integer says nothing about the option's type.
     # A new key has no existing type to compare with, and null is accepted for any type. In both cases, check the value
     # against the tasks that read the key instead.
     if reader_map is not None and (not replaced_values or rule.value is None):
@@ -182,24 +187,34 @@ def validate_and_convert_value(
     return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
 
 
-def _try_rule_on_nodes(rule: Rule, nodes: Sequence[NodeData], rules: Iterable[Rule], now: datetime) -> list[Json]:
-    """Return the value that a rule replaces on each node that has its key.
+def _is_fraction(value: Json) -> bool:
+    return isinstance(value, float) and not value.is_integer()
+
+
+def _is_in_fuel_files(key: KeyPath, nodes: Iterable[NodeData]) -> bool:
+    return any(get_value(document, key) is not ABSENT for data in nodes for document in data.values.values())
+
+
+def _try_rule_on_nodes(
+    rule: Rule, nodes: Sequence[NodeData], rules: Iterable[Rule], now: datetime
+) -> list[tuple[Node, Json]]:
+    """Return each node that has a rule's key, with the value that the rule replaces there.
 
     Raises ``InvalidRuleError`` if there are nodes, and the rule can be applied to none of them.
     """
     top_key = rule.key[0]
-    related_rules = [other for other in rules if other.key[0] == top_key]
+    related_rules = [leaf for leaf in iter_rule_leaves(rules) if leaf.key[0] == top_key]
     replaced_values = []
     failure_reasons: list[str | None] = []
     for data in nodes:
         active_rules = select_active_rules(related_rules, data.node, now)
         # An earlier rule may create the mapping that this one needs, or replace it with a scalar.
         earlier_rules = [other for other in active_rules if other.precedence < rule.precedence]
-        _, failures_by_rule = apply_rules(data, top_key, [*earlier_rules, *rule.leaves])
-        failure_reasons += map(failures_by_rule.get, rule.leaves)
+        _, failures_by_rule = apply_rules(data, top_key, [*earlier_rules, *rule.own_leaves])
+        failure_reasons += map(failures_by_rule.get, rule.own_leaves)
         replaced_value = next(_iter_replaced_values(data, rule, active_rules), ABSENT)
         if replaced_value is not ABSENT:
-            replaced_values.append(replaced_value)
+            replaced_values.append((data.node, replaced_value))
     if failure_reasons and all(failure_reasons):
         hint = "check the key with `configdb-sync find KEY`; a list can only be replaced entirely"
         if not find_target_sources(nodes[0], rule):
@@ -314,7 +329,7 @@ def check_conflicts(rules: Sequence[Rule], added_rules: Collection[Rule], nodes:
     """
     added_rules = set(iter_rule_leaves(added_rules))
     top_keys = {rule.key[0] for rule in added_rules if rule.scope.kind == "role"}
-    related_rules = [rule for rule in rules if rule.key[0] in top_keys]
+    related_rules = [leaf for leaf in iter_rule_leaves(rules) if leaf.key[0] in top_keys]
     sample_nodes_by_rules = {tuple(select_active_rules(related_rules, node, now)): node for node in nodes}
     for active_rules, node in sample_nodes_by_rules.items():
         for check_time in sorted({now, *(rule.expires_at for rule in active_rules if rule.expires_at)}):

@@ -1,30 +1,29 @@
-"""Parse and check a new value, and convert it to the type of the old one. This module performs no I/O."""
+"""Parse a new value, and check what needs no node. This module performs no I/O."""
 
 import re
-from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.basics.common.masking import contains_mask, is_secret_path
-from configdb_sync.basics.common.secret_patterns import may_be_secret
 from configdb_sync.basics.common.yaml_input import load_yaml, load_yaml_as_strings
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.configdb.client import typed
-from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.options import service_options
 from configdb_sync.errors import SettingsError
 
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]{0,99})(?P<fraction>\.[0-9]+)?")
-_PLAIN_ITEMS = re.compile(r"[\w./][\w.:/-]*(, *[\w./][\w.:/-]*)*")
 _BOOLEANS = {"true": True, "false": False}
 _YAML_STARTS = ("[", "{", '"', "'")
-TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
 _MAX_REASON_LENGTH = 1000
 _MAX_DEPTH = 100
 
 
 class InvalidRuleError(SettingsError):
     """A rule is malformed, or cannot be applied to any node."""
+
+
+class UnknownKeyError(InvalidRuleError):
+    """The rule's key does not exist on any node in its scope, and no task on those nodes is known to read it."""
 
 
 class TypeMismatchError(InvalidRuleError):
@@ -56,7 +55,7 @@ class Untyped:
                 if self.text.startswith(("[", "{")) and not self.text.endswith(("]", "}")):
                     hint = f"a shell splits at spaces, so write KEY='[a, b]'; {hint}"
                 raise InvalidRuleError(f"the value is invalid: {error}", hint=hint) from None
-        return None if self.text == "null" else _parse_scalar(self.text)
+        return None if self.text == "null" else parse_scalar(self.text)
 
     @property
     def spelling(self) -> Json:
@@ -159,89 +158,7 @@ def check_target(key: KeyPath, target: JsonOrAbsent) -> None:
         )
 
 
-def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[Json], spelling: Json = None) -> Json:
-    """Convert ``value`` to the type of the values that it replaces. Null is compatible with every type.
-
-    See ``Proposal`` for ``spelling``. Raises ``TypeMismatchError`` if there is no unambiguous conversion.
-    """
-    type_names = {
-        TYPE_NAMES[type(old_value)]
-        for old_value in replaced_values
-        if old_value is not None and old_value is not ABSENT
-    }
-    # Service options are written as text, so a string such as `0770` or `on` may replace a number or a boolean.
-    is_option_text = isinstance(value, str) and get_option_title(key) and type_names <= {"number", "boolean"}
-    if value is None or not type_names or is_option_text:
-        return value
-    if TYPE_NAMES[type(value)] in type_names:
-        if isinstance(value, list):
-            return _convert_list_items(value, replaced_values, spelling)
-        if not isinstance(value, dict):
-            return value
-        return {
-            name: convert_value(
-                (*key, name),
-                child,
-                [get_value(old_value, (name,)) for old_value in replaced_values],
-                get_value(spelling, (name,)),
-            )
-            for name, child in value.items()
-        }
-    if type_names == {"string"} and isinstance(value, (bool, int, float)):
-        return _format_scalar(value, spelling)
-    if isinstance(value, str) and type_names == {TYPE_NAMES[type(scalar := _parse_scalar(value))]}:
-        return scalar
-    expected_type = " or ".join(sorted(type_names))
-    raise TypeMismatchError(
-        f"{format_key(key)} is a {expected_type}, but the new value is a {TYPE_NAMES[type(value)]}",
-        hint=explain_type(key, expected_type, value, spelling),
-    )
-
-
-def explain_type(key: KeyPath, type_name: str, value: Json, spelling: Json) -> str:
-    """Return a hint on how to write a value of the expected type.
-
-    The hint quotes the user's value only if it was typed on a command line.
-    """
-    key_text = format_key(key)
-    if type_name == "list":
-        is_repeatable = isinstance(spelling, str) and _PLAIN_ITEMS.fullmatch(spelling) and not may_be_secret(spelling)
-        items = spelling.replace(",", " ").split() if is_repeatable else ("a", "b")
-        hint = f"write a list in brackets: {key_text}='[{', '.join(items)}]'"
-        # If a string was given, the user almost certainly forgot the brackets. Do not suggest changing the type, which
-        # would break the tasks that read the key.
-        return hint if isinstance(value, str) else f"{hint}, or use `change_type`"
-    if type_name == "string" and isinstance(value, list):
-        # Fuel keeps some lists in one string.
-        return (
-            f"write the items without brackets, as in {key_text}=a,b; to replace the string with a real list, keep the"
-            " brackets and use `change_type`"
-        )
-    if type_name == "mapping":
-        return (
-            f"set a nested key, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"
-            " for another type, use `change_type`"
-        )
-    return f"pass {'true or false' if type_name == 'boolean' else f'a {type_name}'}, or use `change_type`"
-
-
-def _convert_list_items(items: list[Json], replaced_values: Sequence[Json], spelling: Json) -> list[Json]:
-    """Turn numbers and booleans into strings if the replaced lists hold only strings."""
-    if {type(item) for old_value in replaced_values if isinstance(old_value, list) for item in old_value} != {str}:
-        return items
-    spellings = spelling if isinstance(spelling, list) else [None] * len(items)
-    return [
-        _format_scalar(item, text) if isinstance(item, (bool, int, float)) else item
-        for item, text in zip(items, spellings, strict=True)
-    ]
-
-
-def _format_scalar(value: Json, spelling: Json) -> str:
-    """Return a number or boolean as a string, spelled as the user wrote it if that is known."""
-    return spelling if isinstance(spelling, str) else dumps(value)
-
-
-def _parse_scalar(text: str) -> Json:
+def parse_scalar(text: str) -> Json:
     """Return the number or boolean that ``text`` spells, or else ``text`` itself."""
     if match := _NUMBER.fullmatch(text):
         return float(text) if match["fraction"] else int(text)

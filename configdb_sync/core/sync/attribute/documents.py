@@ -181,7 +181,7 @@ def _prefetch_effective_data(source: SourceDocument, remote: RemoteNode, rule_se
     elif document is not None and record.is_plain and document.digest == record.values_digest:
         # An override that equals the base value is invisible in the effective data. Rendering rules requires the exact
         # overrides, so do not infer them if any rule is involved.
-        keys = rule_set.watched_keys.union(rule.key[0] for rule in rule_set.rules)
+        keys = rule_set.watched_keys.union(rule.key[0] for rule in (*rule_set.rules, *rule_set.leaves))
         has_rules = not keys.isdisjoint(document.values)
         has_blocks = rule_set.revision and any(block.data_source == data_source for block in remote.ledger.rendered)
         remote.infer_digests_from_effective(data_source, None if has_rules or has_blocks else record.values_digest)

@@ -18,13 +18,10 @@ from configdb_sync.core.overrides.report.warnings import (
     find_gap_warnings,
     find_globals_input_warnings,
     find_hold_warnings,
-    find_interpolation_warnings,
-    find_other_name_warnings,
     find_stale_value_warnings,
     find_state_warnings,
 )
 from configdb_sync.core.overrides.store.storage import OverrideStorage
-from configdb_sync.core.overrides.tracking.pending import find_pending_sources
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.node import OpenNode
@@ -43,12 +40,6 @@ def find_override_warnings(
     yield from find_hold_warnings(rendering)
     yield from dict.fromkeys(find_gap_warnings(rendering, rendering.rules))
     yield from find_stale_value_warnings(rendering)
-    # configdb-sync shows these warnings when it sets an override. Overrides from other tools are first checked here.
-    pending_raw = [
-        rule for rule in rendering.rules if rule.scope.is_level and find_pending_sources(rendering, rule.key)
-    ]
-    yield from find_interpolation_warnings(pending_raw)
-    yield from find_other_name_warnings(rendering.data, pending_raw, rendering.rules)
     # In the pre stage, Fuel's globals task has not run yet.
     if GLOBALS in file_values and node.options.stage is not Stage.PRE:
         targets = {name: item.target for name, item in decisions.items()}

@@ -26,15 +26,7 @@ from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
 
-_CHANGE_WARNINGS = frozenset(
-    {
-        WarningKind.EDITED,
-        WarningKind.EXPIRED,
-        WarningKind.GLOBALS_INPUT,
-        WarningKind.INTERPOLATED,
-        WarningKind.OTHER_NAME,
-    }
-)
+_CHANGE_WARNINGS = frozenset({WarningKind.EDITED, WarningKind.EXPIRED, WarningKind.GLOBALS_INPUT})
 """The warnings that are shown only once, by the sync that makes the change."""
 
 

@@ -1,0 +1,168 @@
+"""The validation step that every front end shares.
+
+After an accepted write and a sync, Hiera returns the value that the user meant, with the type that Puppet expects.
+"""
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime
+from functools import cache, cached_property, partial
+
+from configdb_sync.basics.common.jsonvalues import Document, iter_scalars
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.layers import LayerBuilder
+from configdb_sync.core.inventory.keys import is_prefix
+from configdb_sync.core.inventory.nodes import Inventory, Node
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.model.secrets import is_secret_key, read_secret_fields
+from configdb_sync.core.overrides.render.derived_values import list_other_names
+from configdb_sync.core.overrides.render.node_data import NodeData
+from configdb_sync.core.overrides.store.storage import OverrideStorage
+from configdb_sync.core.overrides.validate import keys, secrets
+from configdb_sync.core.overrides.validate.interpolation import Interpolator, check_expressions
+from configdb_sync.core.overrides.validate.ownership import is_in_the_way
+from configdb_sync.core.overrides.validate.raw_blocks import validate_raw_block
+from configdb_sync.core.overrides.validate.rules import (
+    Proposal,
+    check_proposal,
+    find_parent_rules,
+    validate_and_convert_value,
+)
+from configdb_sync.core.readers.model import ReaderMap
+
+
+@dataclass(frozen=True)
+class Validator:
+    """Validates the proposals of one change. Its methods raise ``SettingsError`` and ``ConfigDBError``.
+
+    Each method takes ``nodes``, the data of the nodes in the proposal's scope, which must include its top-level key.
+
+    Attributes:
+        rule_set: The rules before the change.
+        proposed: The new rules of the same change.
+        secret_options: The keys of the options that a service declares as secret.
+    """
+
+    storage: OverrideStorage
+    inventory: Inventory
+    rule_set: RuleSet
+    now: datetime
+    proposed: Collection[Rule] = ()
+    reader_map: ReaderMap | None = None
+    secret_options: Collection[KeyPath] = ()
+    _samples: dict[Scope, list[Document]] = field(default_factory=dict, init=False, repr=False)
+
+    @cached_property
+    def interpolator(self) -> Interpolator:
+        """Reads values as Hiera does before the change."""
+        return Interpolator(self._read_node, self.rule_set.rules, self.now)
+
+    @cached_property
+    def _future_interpolator(self) -> Interpolator:
+        replaced_ids = {rule.id for rule in self.proposed}
+        rules = [rule for rule in self.rule_set.rules if rule.id not in replaced_ids]
+        return Interpolator(self._read_node, [*rules, *self.proposed], self.now)
+
+    @cached_property
+    def _read_node(self) -> Callable[[Node], NodeData]:
+        builder = LayerBuilder(self.inventory.data_sources)
+        return cache(lambda node: next(self.storage.read_nodes([node], builder)))
+
+    @cached_property
+    def _masked_keys(self) -> Collection[KeyPath]:
+        return {*self.rule_set.sensitive_keys, *read_secret_fields(self.storage.read_bookkeeping())}
+
+    def _read_samples(self, scope: Scope) -> list[Document]:
+        if scope not in self._samples:
+            self._samples[scope] = list(self.storage.read_sample_documents(self.inventory, scope))
+        return self._samples[scope]
+
+    def resolve_keys(self, proposal: Proposal, nodes: Sequence[NodeData]) -> Proposal:
+        """Return a proposal with its keys as the nodes' files spell them."""
+        rule = proposal.rule
+        resolve = partial(
+            keys.resolve_key, scope=rule.scope, source=rule.data_source, nodes=nodes, interpolator=self.interpolator
+        )
+        rule, spelling = keys.resolve_rule(rule, proposal.spelling, resolve)
+        return replace(proposal, rule=rule, spelling=spelling, named=list(map(resolve, proposal.named)))
+
+    def validate(self, proposal: Proposal, nodes: Sequence[NodeData], *, is_new: bool = True) -> Rule | None:
+        """Return the rule to store for a proposal with resolved keys, or None if it needs none.
+
+        A value that is not new has been checked before, and converting it again could change it.
+        """
+        rule = proposal.rule
+        if rule.sent:
+            nodes = [data for data in nodes if rule.data_source in data.values]
+            rule = validate_raw_block(
+                proposal,
+                self.rule_set,
+                nodes,
+                self.now,
+                resolve=lambda old: self.resolve_keys(Proposal(old), nodes).rule,
+                validate=partial(self._validate_leaves, nodes=nodes),
+            )
+        elif is_new:
+            rule = self._validate_value(proposal, nodes)
+        is_sensitive = rule.sensitive or rule.key in self.find_secret_keys(rule, nodes)
+        stored = secrets.omit_consent(rule)
+        if stored is None:
+            return None
+        parameters = secrets.iter_secret_parameters(stored, partial(self._is_secret, rule, nodes))
+        implied = [*list_implied_names(stored), *(pair for pair in parameters if secrets.has_secret_parameter(pair[0]))]
+        is_replacing = stored.replace and isinstance(stored.value, dict)
+        return replace(stored, sensitive=is_sensitive, replace=is_replacing, implied=tuple(implied))
+
+    def find_secret_keys(self, rule: Rule, nodes: Sequence[NodeData]) -> set[KeyPath]:
+        """Return the keys of a rule and its leaves that must be masked from now on."""
+        documents = [document for data in nodes for document in data.values.values()]
+        rule_keys = {rule.key, *(leaf.key for leaf in rule.own_leaves)}
+        return {key for key in rule_keys if key in self.secret_options or is_secret_key(key, documents)}
+
+    def _is_secret(self, rule: Rule, nodes: Sequence[NodeData], key: KeyPath) -> bool:
+        documents = (document for data in nodes for document in data.values.values())
+        if rule.sensitive or key in self.secret_options or is_secret_key(key, documents):
+            return True
+        return any(is_prefix(masked_key, key) for masked_key in self._masked_keys)
+
+    def _validate_leaves(self, proposal: Proposal, nodes: Sequence[NodeData]) -> Rule:
+        check_proposal(proposal, self.inventory, self.storage.data_sources)
+        return self._validate_value(proposal, nodes)
+
+    def _validate_value(self, proposal: Proposal, nodes: Sequence[NodeData]) -> Rule:
+        rule = proposal.rule
+        read_samples, is_secret = partial(self._read_samples, rule.scope), partial(self._is_secret, rule, nodes)
+        keys.check_new_names(rule, nodes, read_samples, self.interpolator)
+        # One change may set both a mapping and a key in it. A rule that is in the way is either taken over, or the
+        # reason to refuse this one.
+        rules = [*self.rule_set.rules, *find_parent_rules(rule, self.proposed)]
+        rule = validate_and_convert_value(
+            proposal,
+            nodes,
+            [other for other in rules if not is_in_the_way(other, rule)],
+            self.now,
+            read_samples,
+            reader_map=self.reader_map,
+            interpolate=self.interpolator.read,
+            is_secret=is_secret,
+        )
+        for key, text in iter_scalars(rule.value, rule.key):
+            if isinstance(text, str):
+                secrets.check_visible(key, text, is_secret)
+            if isinstance(text, str) and "%{" in text:
+                check_expressions(
+                    key,
+                    text,
+                    [data.node for data in nodes],
+                    self._future_interpolator,
+                    is_secret=is_secret(key),
+                    is_meant=proposal.interpolate,
+                )
+        secrets.check_not_logged(rule, [*self.rule_set.rules, *self.proposed], is_secret)
+        return rule
+
+
+def list_implied_names(rule: Rule) -> list[tuple[KeyPath, KeyPath]]:
+    """Return each key that a rule sets, with each other name under which tasks read the same setting."""
+    return [(leaf.key, name) for leaf in rule.own_leaves for name in list_other_names(leaf.key)]
