@@ -3,14 +3,14 @@
 Syncs do not use this module.
 """
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
+from typing import Any
 
 from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.report.results import ChangeResult
 from configdb_sync.core.overrides.validate.validated_changes import check_and_change
@@ -110,9 +110,9 @@ def change_overrides[ResultT: ChangeResult](
     If ``check_options`` is true, ``change`` is first called as a dry run to validate the service options that it sets.
     """
 
-    def run(*, dry_run: bool, secret_options: Collection[KeyPath] = ()) -> ResultT:
+    def run(*, dry_run: bool, **findings: Any) -> ResultT:
         with open_editor(session, environment_id, dry_run=dry_run, with_readers=True) as editor:
-            return change(replace(editor, secret_options=secret_options))
+            return change(replace(editor, **findings))
 
     if not check_options:
         return run(dry_run=dry_run)

@@ -126,3 +126,8 @@ HAS_SECRET_PARAMETER: Mapping[str, bool] = {
     ),
 }
 """Whether a resource type can keep its value out of Puppet's log, in the modules of Mitaka to Ocata."""
+
+OSLO_CONFIG_TYPES = frozenset(
+    {name for name, file in OPTION_FILES.items() if not file.is_paste} | {"aodh_config", "glance_cache_config"}
+)
+"""The resource types whose files oslo.config reads."""

@@ -2,7 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
@@ -29,6 +29,7 @@ from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_dig
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
 from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
 from configdb_sync.core.overrides.validate.validator import Validator
+from configdb_sync.fuel.nodes.option_facts import OptionInspection
 
 
 @dataclass(frozen=True)
@@ -44,6 +45,7 @@ class OverrideView:
         load_edited_keys: Returns the keys on a node whose base values come from a manual edit.
         load_versions, load_written_values: See ``DeployedOverrides``.
         is_tracker_current: Returns whether the tracking data is up to date at the given time. See ``count_validity``.
+        inspection: What the nodes have reported about the service options that a change sets.
     """
 
     storage: OverrideStorage
@@ -55,6 +57,7 @@ class OverrideView:
     is_tracker_current: Callable[[datetime], bool] = lambda _now: False
     load_versions: Callable[[], Mapping[int, bytes]] = dict
     load_written_values: Callable[[str], Documents] = lambda _node_id: {}
+    inspection: OptionInspection = field(default_factory=dict)
 
     @cached_property
     def _tracked(self) -> Mapping[str, TrackedNode]:
@@ -81,7 +84,7 @@ class OverrideView:
 
     def open_validator(self, rule_set: RuleSet) -> Validator:
         """Return the validator for a change to these rules."""
-        return Validator(self.storage, self.inventory, rule_set, self.now)
+        return Validator(self.storage, self.inventory, rule_set, self.now, inspection=self.inspection)
 
     def load_masker(self, rule_set: RuleSet, levels: LevelPath = ()) -> Masker:
         """Return a masker for the environment's secrets.

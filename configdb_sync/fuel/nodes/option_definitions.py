@@ -60,6 +60,11 @@ class OptionDescription(msgspec.Struct, frozen=True):
     failed_entry_points: tuple[str, ...] = ()
     scope: Literal["backend", "default", "both"] | None = None
 
+    @property
+    def is_unreadable(self) -> bool:
+        """Whether the service would raise an error when it uses the proposed value."""
+        return self.is_rejected or self.has_unknown_reference
+
 
 type OptionDescriptions = Mapping[OptionQuery, OptionDescription | NodeError]
 

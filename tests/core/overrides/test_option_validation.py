@@ -3,6 +3,7 @@
 import json
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -13,7 +14,7 @@ from configdb_sync.api import Secret
 from configdb_sync.api.wiring import sources
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.overrides.report.warnings import WarningKind
-from configdb_sync.core.overrides.validate.values import InvalidRuleError
+from configdb_sync.core.overrides.validate.values import InvalidRuleError, UnknownKeyError
 from configdb_sync.errors import BusError, SettingsError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
 from configdb_sync.fuel.nodes.services import NodeServices
@@ -40,11 +41,10 @@ def nodes(cloud: Cloud, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Inst
     return nodes
 
 
-def set_options(cloud: Cloud, values: Mapping[str, Any], role: str | None = "compute") -> list[str]:
+def set_options(cloud: Cloud, values: Mapping[str, Any], role: str | None = "compute", **flags: bool) -> list[str]:
     """Set options for a role or all nodes, and return the check's warnings."""
-    warnings = cloud.env.overrides.set_many(values, role=role, all_nodes=role is None).warnings
-    other_kinds = (WarningKind.NO_SERVICE,)
-    messages = [warning.message for warning in warnings if warning.kind not in other_kinds]
+    warnings = cloud.env.overrides.set_many(values, role=role, all_nodes=role is None, **flags).warnings
+    messages = [warning.message for warning in warnings if warning.kind is not WarningKind.NO_SERVICE]
     return [message for message in messages if "for Fuel 9.0" not in message]
 
 
@@ -66,12 +66,16 @@ def add_line(title: str, value: str) -> str:
         ("DEFAULT/Quota-Instances", "50", "10", "DEFAULT/quota_instances"),
     ],
 )
-def test_a_name_without_effect_gets_a_suggestion_that_works(
+def test_a_name_without_effect_is_refused_with_a_suggestion_that_works(
     cloud: Cloud, nodes: InstalledServices, title: str, value: str, nova_reads: str, suggestion: str
 ) -> None:
     assert nodes.read_as_nova(add_line(title, value), suggestion) == nova_reads
     assert nodes.read_as_nova(add_line(suggestion, value), suggestion) == value
-    (warning,) = set_options(cloud, {f"nova.conf:{title}": value})
+    with pytest.raises(UnknownKeyError, match=f"nova.conf:{suggestion}"):
+        set_options(cloud, {f"nova.conf:{title}": value})
+    assert cloud.env.overrides.list() == []
+    assert set_options(cloud, {f"nova.conf:{suggestion}": value}) == []
+    (warning,) = set_options(cloud, {f"nova.conf:{title}": value}, new_key=True)
     assert f"nova.conf:{suggestion}" in warning
     nodes.contacted_ids.clear()
     assert warning in cloud.cli("override", "list").err
@@ -79,28 +83,31 @@ def test_a_name_without_effect_gets_a_suggestion_that_works(
     assert not nodes.contacted_ids
 
 
-def test_a_stray_dollar_sign_is_reported_but_never_shown(cloud: Cloud, nodes: InstalledServices) -> None:
+def test_a_stray_dollar_sign_is_refused_but_never_shown(cloud: Cloud, nodes: InstalledServices) -> None:
     assert nodes.read_as_nova(add_line("neutron/password", "Xy7$kq2Lm"), "neutron/password") == "an exception"
     assert nodes.read_as_nova(add_line("neutron/password", "Xy7$$kq2Lm"), "neutron/password") == "Xy7$kq2Lm"
-    result = cloud.cli("override", "set", "--from-file", f"{PASSWORD}=-", "--node", 2, stdin="Xy7$kq2Lm")
-    assert "write $$" in result.out
-    assert "kq2Lm" not in result.out + result.err + str([inputs.get("cmd") for _, inputs in nodes.requests])
+    command = ("override", "set", "--from-file", f"{PASSWORD}=-", "--node", 2)
+    for flags in ((), ("--interpolate",)):
+        result = cloud.cli(*command, *flags, stdin="Xy7$kq2Lm")
+        assert (result.code, "write $$" in result.err) == (2, True)
+        assert "kq2Lm" not in result.out + result.err + str([inputs.get("cmd") for _, inputs in nodes.requests])
     assert list((nodes.root / "tmp").iterdir()) == []
-    assert cloud.env.lookup(PASSWORD, node="2", merge="deep").value == "Xy7$kq2Lm"
+    assert cloud.cli(*command, "--interpolate", stdin="Xy7$$kq2Lm").code == 0
+    assert cloud.env.lookup(PASSWORD, node="2", merge="deep").value == "Xy7$$kq2Lm"
     # Only the service can tell these from a reference.
-    assert len(set_options(cloud, {"nova.conf:vnc/novncproxy_base_url": "$my_pi", QUOTA: "$my_ip.example"})) == 2
+    for values in ({"nova.conf:vnc/novncproxy_base_url": "$my_pi"}, {QUOTA: "$my_ip.example"}):
+        with pytest.raises(InvalidRuleError, match="refers to no option"):
+            set_options(cloud, values)
 
 
-def test_a_stray_dollar_sign_is_reported_without_a_node(cloud: Cloud) -> None:
-    def is_reported(value: str, role: str = "compute") -> bool:
-        result = cloud.env.overrides.set(PASSWORD, value, role=role, new_node=True, dry_run=True)
-        kinds = {warning.kind for warning in result.warnings}
-        assert WarningKind.OPTION_UNCHECKED in kinds
-        return WarningKind.INTERPOLATED in kinds
+def test_a_stray_dollar_sign_is_refused_without_a_node(cloud: Cloud) -> None:
+    def is_refused(value: str) -> bool:
+        with suppress(InvalidRuleError):
+            return not cloud.env.overrides.set(OLD_URL, value, role="ironic", new_node=True, dry_run=True).change
+        return True
 
-    assert all(map(is_reported, ["Xy7$kq2Lm", "$ecret", "a$$$b", "${Kq}"]))
-    assert not any(map(is_reported, ["Xy7$$kq2Lm", r"a\$b", "a$1", "a$", "http://$my_ip:80", "x${my_ip}"]))
-    assert is_reported("Xy7$kq2Lm", role="ironic")
+    assert all(map(is_refused, ["Xy7$kq2Lm", "a$$$B", "${Kq}"]))
+    assert not any(map(is_refused, ["Xy7$$kq2Lm", r"a\$b", "a$1", "a$", "http://$my_ip:80", "x${my_ip}"]))
 
 
 def test_correct_options_get_no_warning(cloud: Cloud, nodes: InstalledServices) -> None:
@@ -108,7 +115,7 @@ def test_correct_options_get_no_warning(cloud: Cloud, nodes: InstalledServices) 
     values = {
         RATIO: "'2.5'",
         QUOTA: "<SERVICE DEFAULT>",
-        PASSWORD: "Xy7$$kq2Lm-\N{EURO SIGN}",
+        PASSWORD: "Xy7$1kq2Lm-\N{EURO SIGN}",
         "nova.conf:LIBVIRT/cpu_mode": "host-model",
         "nova.conf:DEFAULT/debug": True,
         "nova.conf:DEFAULT/metadata_port": "$quota_instances",
@@ -135,7 +142,11 @@ def test_an_option_in_the_wrong_section_of_cinder_gets_the_right_key(cloud: Clou
         "DEFAULT/quota_volumes": "the default quota class",
     }
     correct = ["DEFAULT/zoning_mode", "DEFAULT/offload", "database/reserved_percentage"]
-    warnings = set_options(cloud, {f"cinder.conf:{title}": 1 for title in (*advice, *correct)}, "controller")
+    values = {f"cinder.conf:{title}": 1 for title in (*advice, *correct)}
+    for title in ("DEFAULT/reserved_percentage", "LVM_backend/reserved_percentage"):
+        with pytest.raises(UnknownKeyError, match=advice[title]):
+            set_options(cloud, {f"cinder.conf:{title}": 1}, "controller")
+    warnings = set_options(cloud, values, "controller", new_key=True)
     assert len(warnings) == len(advice)
     for title, text in advice.items():
         assert any(title in warning and text in warning for warning in warnings)
@@ -237,7 +248,7 @@ def test_a_stage_neither_asks_nor_waits(
 
 
 def test_a_warning_lasts_until_a_check_clears_it(cloud: Cloud, nodes: InstalledServices) -> None:
-    (warning,) = set_options(cloud, {OLD_URL: "http://a"}, "controller")
+    (warning,) = set_options(cloud, {OLD_URL: "http://a"}, "controller", new_key=True)
     nodes.write(1, "")
     nodes.silent_ids.add("1")
     assert warning in set_options(cloud, {OLD_URL: "http://b"}, "controller")

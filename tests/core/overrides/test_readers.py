@@ -59,7 +59,10 @@ def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud:
     result = overrides.set("workers_ratio", 2, all_nodes=True)
     assert list(result.readers.values()) == [{"1": ("globals", "api"), "2": ()}]
     assert list_warnings(result) == [(WarningKind.GLOBALS_INPUT, ["1", "2"])]
-    for key, advice in (("mirror_type", "globals task may read it"), ("sql_connection", "computes it from nova")):
+    for key, advice in (
+        ("mirror_type", "globals task may read it"),
+        ("sql_connection", "computes it from network_metadata and nova"),
+    ):
         (warning,) = overrides.set(key, "changed", node=2).warnings
         assert (warning.kind, advice in warning.message) == (WarningKind.NO_READER, True)
     result = overrides.set("nova.db_password", "new", node=2, data_source="override/node")

@@ -170,7 +170,7 @@ def _find_new_texts(changes: NodeChanges, facts: NodeFacts) -> dict[ServiceOptio
     texts |= {option: facts[option].texts for option in changes.untouched_options}
     for option in changes.kept_options:
         # Do not restore an invalid original value, which the override may have fixed. Running Fuel tasks removes it.
-        if (original := facts[option].original) is not None and not facts[option].description.is_rejected:
+        if (original := facts[option].original) is not None and not facts[option].description.is_unreadable:
             texts[option] = original
     return {option: lines for option, lines in texts.items() if option in facts}
 
@@ -303,7 +303,7 @@ def _describe_other_file_changes(facts: NodeFacts, restarts: Collection[str]) ->
 
 def _describe_bad_value(changes: NodeChanges, query: OptionQuery, facts: OptionFacts, masker: Masker) -> str | None:
     option = ServiceOption(*query.name)
-    if facts.description.is_rejected:
+    if facts.description.is_unreadable:
         return describe_rejection(changes.desired_options[option].key, query, facts, masker)
     if any(map(_UNWRITABLE.search, query.texts)):
         return f"the value of {option} contains a tab or a line break, which Puppet cannot write"

@@ -68,7 +68,6 @@ class WarningKind(StrEnum):
     OPTION_VALUE = "option-value"
     ORPHANED = "orphaned"
     ROLE_MISMATCH = "role-mismatch"
-    INTERPOLATED = "interpolated"
     NO_EFFECT = "no-effect"
 
 

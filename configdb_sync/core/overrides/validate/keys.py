@@ -4,6 +4,7 @@ import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from itertools import product
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, dumps
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -41,20 +42,19 @@ def resolve_key(
 
 
 def _iter_spellings(key: KeyPath, source: str | None, data: NodeData, interpolator: Interpolator) -> Iterator[KeyPath]:
-    """Yield the key's spelling in each of a node's blocks in which that is known."""
+    """Yield each way in which a node's files spell a key, or nothing if they lack its top-level key."""
     blocks = get_blocks(data.values, key[0])
-    for block in blocks.values() if source is None else [find_base_block(data, blocks, source, key[0])]:
-        path, is_known = key[:1], False
-        for depth, name in enumerate(key[1:]):
-            parent = get_value(block, path[1:])
-            names = parent if isinstance(parent, dict) else {}
-            templates = [other for other in names if "%{" in other]
-            matches = [other for other in templates if interpolator.read(data.node, other) == name]
-            # The names of another node must not be changed, so a miss counts as well.
-            is_known |= bool(templates) or (name in names and depth == len(key) - 2)
-            path += (matches[-1] if matches else name,)
-        if is_known:
-            yield path
+    parents = list(blocks.values()) if source is None else [find_base_block(data, blocks, source, key[0])]
+    paths = {key[:1]} if blocks else set()
+    for name in key[1:]:
+        mappings = [parent for parent in parents if isinstance(parent, dict)]
+        templates = {other for mapping in mappings for other in mapping if "%{" in other}
+        names = {other for other in templates if interpolator.read(data.node, other) == name}
+        if not names or any(name in mapping for mapping in mappings):
+            names.add(name)
+        paths = {(*path, other) for path in paths for other in names}
+        parents = [mapping[other] for mapping in mappings for other in names if other in mapping]
+    yield from paths
 
 
 def resolve_rule(rule: Rule, spelling: Json, resolve: Callable[[KeyPath], KeyPath]) -> tuple[Rule, Json]:
@@ -85,6 +85,7 @@ def check_new_names(
         blocks = get_blocks(sample.values, top_key).values()
         documents += ({top_key: interpolator.read(sample.node, block)} for block in blocks)
     for key in keys:
+        _check_not_below_alias(key, documents)
         _check_not_a_path(key, documents, read_samples)
         candidates = (join_dotted_segments(document, key) for document in documents or read_samples())
         if joined := next(filter(None, candidates), None) or (key == rule.key and _join_like_siblings(key, documents)):
@@ -96,6 +97,16 @@ def check_new_names(
 
 def _has_key(documents: Iterable[Document], key: KeyPath) -> bool:
     return any(get_value(document, key) is not ABSENT for document in documents)
+
+
+def _check_not_below_alias(key: KeyPath, documents: Sequence[Document]) -> None:
+    """Raise ``InvalidRuleError`` for a key in a mapping that Hiera takes from elsewhere, whose rest would be lost."""
+    for depth, document in product(range(1, len(key)), documents):
+        if isinstance(parent := get_value(document, key[:depth]), str) and parent.startswith("%{alias("):
+            raise InvalidRuleError(
+                f"{format_key(key[:depth])} is an alias of another key, so the file has none of its nested keys",
+                hint=f"set the key that it refers to, or give all of {format_key(key[:depth])} and use `replace`",
+            )
 
 
 def _join_like_siblings(key: KeyPath, documents: Sequence[Document]) -> KeyPath | None:

@@ -4,7 +4,6 @@ The caller collects the definitions and the current configuration files from the
 information into warnings and error messages, and performs no I/O.
 """
 
-import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -37,9 +36,6 @@ from configdb_sync.fuel.nodes.option_facts import (
     PlannedLines,
 )
 from configdb_sync.fuel.nodes.service_files import Daemon, OptionSource
-
-_REFERENCE = re.compile(r"\$(?:\$|(?P<named>[_a-z][.\w]*)|\{(?P<braced>[_a-z][.\w]*)\})", re.ASCII | re.IGNORECASE)
-"""Matches oslo.config's ``$name`` references. It is used when no node is available to check a value."""
 
 _QUOTA_CLASS_TITLES = frozenset(
     f"DEFAULT/{name}"
@@ -112,7 +108,10 @@ def mask_option_value(key: KeyPath, value: JsonOrAbsent, facts: OptionFacts, mas
 
 
 def describe_rejection(key: KeyPath, query: OptionQuery, facts: OptionFacts, masker: Masker) -> str:
-    """Return the error message for a value that is invalid for the option's type. ``key`` is the override's key."""
+    """Return the error message for a value that the service cannot read. ``key`` is the override's key."""
+    if facts.description.has_unknown_reference:
+        # The name of the reference may be a part of a secret.
+        return f"a $ in the value of {format_option(query)} refers to no option (write $$ for a dollar sign)"
     if masker.is_secret(key):
         masker = masker.with_secrets(keys=[_build_key(query)])
     value = mask_option_value(_build_key(query), ", ".join(query.texts), facts, masker)
@@ -160,35 +159,20 @@ def _find_name_problem(
     return None
 
 
-def find_reference_warnings(query: OptionQuery, facts: OptionFacts, masker: Masker) -> Iterator[OverrideWarning]:
-    """Yield a warning if a ``$name`` reference in the value does not match any option.
+def find_mistake(query: OptionQuery, node_facts: Mapping[OptionQuery, OptionFacts]) -> str | None:
+    """Return why a node's service would ignore an option, with the option to set instead, or None.
 
-    The warning does not quote the name, because it may be part of a secret.
+    A name that merely is not listed is no mistake, because services read some options without listing them.
     """
-    file, key = OPTION_FILES[query.resource_type], _build_key(query)
-    if facts.problem is None or file.is_paste:
-        is_suspect = facts.description.has_unknown_reference
-    else:
-        is_suspect = any(
-            _has_suspicious_reference(text, is_secret=masker.mask(key, text) != text) for text in query.texts
-        )
-    if is_suspect:
-        message = (
-            f"a $ in the value of {format_option(query)} seems to refer to an unknown option,"
-            f" so {file.project} would fail when it uses the value; write $$ for a dollar sign"
-        )
-        yield OverrideWarning(WarningKind.INTERPOLATED, key, message)
-
-
-def _has_suspicious_reference(text: str, *, is_secret: bool) -> bool:
-    """Guess whether a ``$`` is meant literally. A real reference, such as ``$my_ip``, is a word in lowercase."""
-    text = text.replace("\\$", "$$")
-    for match in _REFERENCE.finditer(text):
-        if name := match["named"] or match["braced"]:
-            is_inside_word = match["named"] and text[: match.start()][-1:].isalnum()
-            if is_inside_word or not name.islower() or (is_secret and "_" not in name):
-                return True
-    return False
+    facts = node_facts[query]
+    planned = list_planned_lines({ServiceOption(*other.name): other.texts for other in node_facts})
+    if facts.description.is_unknown and not facts.description.suggestion:
+        return None
+    if problem := _find_name_problem(query, facts, {other.name: other.texts for other in node_facts}):
+        return sanitize_line(problem)
+    if (wrong_section := find_wrong_section(facts, planned)) and wrong_section.is_ignored:
+        return wrong_section.message
+    return next(describe_unreached_daemons(query, facts, planned)) if is_ignored(facts, query.texts, planned) else None
 
 
 def list_planned_lines(options: Mapping[ServiceOption, OptionTexts]) -> PlannedLines:
@@ -313,10 +297,7 @@ def collect_warnings(
             if message := name_problems.get(node_id, {}).get(format_option(query)):
                 warnings.append(OverrideWarning(WarningKind.OPTION_NAME, _build_key(query), message))
             # If another node has checked the option, do not warn about a node that is offline or lacks the service.
-            if facts.problem and query in checked:
-                continue
-            warnings += find_reference_warnings(query, facts, masker)
-            if facts.problem and not OPTION_FILES[query.resource_type].is_paste:
+            if facts.problem and query not in checked and not OPTION_FILES[query.resource_type].is_paste:
                 message = f"the options of {unchecked_files[facts.problem]} were not checked: {facts.problem}"
                 key = (CONFIGURATION_KEY, query.resource_type)
                 warnings.append(OverrideWarning(WarningKind.OPTION_UNCHECKED, key, message))

@@ -96,6 +96,7 @@ def validate_raw_block(
 def describe_refusal(error: ConfigDBSyncError) -> str:
     """Return an error's text for a client of ConfigDB's API, which has no parameters that waive a check."""
     text = str(error).replace("`change_type`", "`configdb-sync config override --set KEY=VALUE --change-type`")
+    text = text.replace("`replace`", "`configdb-sync override set KEY=VALUE --all --replace`")
     return text.replace("`interpolate`", "`configdb-sync override set KEY=VALUE --all --interpolate`")
 
 

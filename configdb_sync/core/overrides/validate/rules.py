@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from functools import partial
 from itertools import chain, starmap
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
@@ -164,7 +165,7 @@ def validate_and_convert_value(
         InvalidRuleError: A check failed.
     """
     rule = proposal.rule
-    replaced_values = list(starmap(interpolate, _try_rule_on_nodes(rule, nodes, rules, now)))
+    replaced_values = list(starmap(partial(_read_leaves, interpolate), _try_rule_on_nodes(rule, nodes, rules, now)))
     _check_mapping_is_whole(rule, nodes, rules, now, reader_map)
 
     roles = {role for data in nodes for role in data.node.roles}
@@ -185,6 +186,13 @@ def validate_and_convert_value(
     if reader_map is not None and (not replaced_values or rule.value is None):
         _check_mergeable(rule, roles, reader_map)
     return replace(rule, value=convert_value(rule.key, rule.value, replaced_values, proposal.spelling))
+
+
+def _read_leaves(interpolate: Callable[[Node, Json], Json], node: Node, value: Json) -> Json:
+    """Interpolate a value, except for the names in it, which a rule spells as the file does."""
+    if isinstance(value, dict) and interpolate(node, value) is not value:
+        return {name: _read_leaves(interpolate, node, child) for name, child in value.items()}
+    return value if isinstance(value, dict) else interpolate(node, value)
 
 
 def _is_fraction(value: Json) -> bool:
@@ -250,9 +258,11 @@ def _check_options_are_single_lines(rule: Rule) -> None:
     """Raise ``TypeMismatchError`` if a rule sets a service option to null, a list or a multiline string."""
     for path, leaf in service_options.iter_option_leaves(rule.key, rule.target):
         # Most options take a list on one line, and only some resource types can write several lines.
-        if get_option_title(path) and (leaf is None or isinstance(leaf, list) or "\n" in str(leaf).strip()):
+        if get_option_title(path) and (
+            leaf is None or isinstance(leaf, list) or re.search(r"[^\S ]", str(leaf).strip(), re.ASCII)
+        ):
             raise TypeMismatchError(
-                f"the value of {format_key(path)} must be one line of text",
+                f"the value of {format_key(path)} must be one line of text, without tabs",
                 hint="for a comma-separated option, write KEY=a,b. For an option that is repeated on several lines,"
                 " write KEY='[a, b]' and use `change_type`; deploying it requires a Puppet module that supports"
                 " repeated options",

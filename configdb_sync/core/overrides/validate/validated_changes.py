@@ -17,7 +17,7 @@ from configdb_sync.core.overrides.validate import option_validation
 from configdb_sync.core.overrides.validate.option_warning_cache import read_name_problems, update_name_problems
 from configdb_sync.core.overrides.validate.values import InvalidRuleError
 from configdb_sync.fuel.nodes.option_definitions import OptionQuery
-from configdb_sync.fuel.nodes.option_facts import OptionFacts, OptionInspection, OptionQueries
+from configdb_sync.fuel.nodes.option_facts import OptionInspection, OptionQueries
 
 
 def check_and_change[ResultT: ChangeResult](
@@ -33,8 +33,8 @@ def check_and_change[ResultT: ChangeResult](
     The ``change`` callback performs the change, and must accept a ``dry_run`` argument. It is called up to twice:
 
     1. The first call determines which options to check. If the nodes can be queried (``can_inspect``), it is a dry run.
-    2. A second call follows if the change still has to be stored, or if the check found secret options. It receives an
-       additional ``secret_options`` argument, which the callback must pass to its ``OverrideEditor``.
+    2. A second call follows if the nodes can be queried. It receives the additional arguments ``secret_options`` and
+       ``inspection``, which the callback must pass to its ``OverrideEditor``.
 
     Returns:
         The result of ``change``, extended with option warnings and the options' old values.
@@ -44,8 +44,7 @@ def check_and_change[ResultT: ChangeResult](
     """
     # Query the nodes based on a dry run. The real change holds the environment lock, so querying the nodes during that
     # change would delay any running stage.
-    needs_preview = can_inspect and not dry_run
-    result = change(dry_run=dry_run or needs_preview)
+    result = change(dry_run=dry_run or can_inspect)
     queries = defaultdict(list)
     for status, query in _iter_queries(result.statuses):
         for node_id in status.nodes:
@@ -53,8 +52,8 @@ def check_and_change[ResultT: ChangeResult](
     inspection = inspect_options(queries)
     warnings = _check_values(result, inspection)
     secret_options = option_validation.find_secret_options(inspection, result.masker)
-    if needs_preview or secret_options:
-        result = change(dry_run=dry_run, secret_options=secret_options)
+    if can_inspect and (queries or not dry_run):
+        result = change(dry_run=dry_run, secret_options=secret_options, inspection=inspection)
     name_problems = update_name_problems(cache_file, inspection, dry_run=dry_run)
     warnings |= option_validation.collect_warnings(inspection, name_problems, result.masker)
     return replace(
@@ -101,12 +100,9 @@ def _check_values(result: ChangeResult, inspection: OptionInspection) -> dict[Ov
     errors = []
     for status, query in _iter_queries(result.statuses):
         if query.texts and not status.nodes:
-            facts = OptionFacts(problem="it applies to no known node")
-            message = f"{status.override} was not checked: {facts.problem}"
+            message = f"{status.override} was not checked: it applies to no known node"
             warnings[OverrideWarning(WarningKind.OPTION_UNCHECKED, status.key, message)] = []
-            for warning in option_validation.find_reference_warnings(query, facts, result.masker):
-                warnings[warning] = []
-        if node_ids := [node_id for node_id in status.nodes if inspection[node_id][query].description.is_rejected]:
+        if node_ids := [node_id for node_id in status.nodes if inspection[node_id][query].description.is_unreadable]:
             facts = inspection[node_ids[0]][query]
             message = option_validation.describe_rejection(status.key, query, facts, result.masker)
             if isinstance(status.override, Rule) and _has_new_value(status.override, result.change):
@@ -114,5 +110,5 @@ def _check_values(result: ChangeResult, inspection: OptionInspection) -> dict[Ov
             else:
                 warnings[OverrideWarning(WarningKind.OPTION_VALUE, status.key, message)] = node_ids
     if errors:
-        raise InvalidRuleError("; ".join(dict.fromkeys(errors)), hint="give a value of that type; nothing was changed")
+        raise InvalidRuleError("; ".join(dict.fromkeys(errors)), hint="correct the value; nothing was changed")
     return warnings

@@ -21,6 +21,8 @@ from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.validate import keys, secrets
 from configdb_sync.core.overrides.validate.interpolation import Interpolator, check_expressions
+from configdb_sync.core.overrides.validate.option_text import check_option_text
+from configdb_sync.core.overrides.validate.option_validation import find_mistake, list_option_queries
 from configdb_sync.core.overrides.validate.ownership import is_in_the_way
 from configdb_sync.core.overrides.validate.raw_blocks import validate_raw_block
 from configdb_sync.core.overrides.validate.rules import (
@@ -29,7 +31,9 @@ from configdb_sync.core.overrides.validate.rules import (
     find_parent_rules,
     validate_and_convert_value,
 )
+from configdb_sync.core.overrides.validate.values import UnknownKeyError
 from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.fuel.nodes.option_facts import OptionInspection
 
 
 @dataclass(frozen=True)
@@ -42,6 +46,7 @@ class Validator:
         rule_set: The rules before the change.
         proposed: The new rules of the same change.
         secret_options: The keys of the options that a service declares as secret.
+        inspection: What the nodes have reported about the proposed service options, if they were asked.
     """
 
     storage: OverrideStorage
@@ -51,6 +56,7 @@ class Validator:
     proposed: Collection[Rule] = ()
     reader_map: ReaderMap | None = None
     secret_options: Collection[KeyPath] = ()
+    inspection: OptionInspection = field(default_factory=dict)
     _samples: dict[Scope, list[Document]] = field(default_factory=dict, init=False, repr=False)
 
     @cached_property
@@ -147,20 +153,29 @@ class Validator:
             interpolate=self.interpolator.read,
             is_secret=is_secret,
         )
+        members = [data.node for data in nodes]
         for key, text in iter_scalars(rule.value, rule.key):
             if isinstance(text, str):
                 secrets.check_visible(key, text, is_secret)
+                check_option_text(key, text, is_secret, is_meant=proposal.interpolate)
             if isinstance(text, str) and "%{" in text:
+                interpolator = self._future_interpolator
                 check_expressions(
-                    key,
-                    text,
-                    [data.node for data in nodes],
-                    self._future_interpolator,
-                    is_secret=is_secret(key),
-                    is_meant=proposal.interpolate,
+                    key, text, members, interpolator, is_secret=is_secret(key), is_meant=proposal.interpolate
                 )
+        if not proposal.new_key:
+            self._check_option_names(rule, members)
         secrets.check_not_logged(rule, [*self.rule_set.rules, *self.proposed], is_secret)
         return rule
+
+    def _check_option_names(self, rule: Rule, nodes: Sequence[Node]) -> None:
+        """Reject a service option that would have no effect on any of the nodes that have checked it."""
+        replies = [self.inspection[node.id] for node in nodes if node.id in self.inspection]
+        for query in list_option_queries(rule.key, rule.target) if replies else ():
+            checked = [facts for facts in replies if query.texts and query in facts and not facts[query].problem]
+            mistakes = [find_mistake(query, facts) for facts in checked]
+            if mistakes and all(mistakes):
+                raise UnknownKeyError(str(mistakes[0]), hint="to set this option anyway, use `new_key`")
 
 
 def list_implied_names(rule: Rule) -> list[tuple[KeyPath, KeyPath]]:
