@@ -2,6 +2,8 @@
 
 import json
 import os
+import random
+import subprocess
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -12,12 +14,17 @@ import pytest
 
 from configdb_sync.api import Secret
 from configdb_sync.api.wiring import sources
+from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.report.warnings import WarningKind
+from configdb_sync.core.overrides.validate.option_text import check_option_text
+from configdb_sync.core.overrides.validate.secrets import check_visible
 from configdb_sync.core.overrides.validate.values import InvalidRuleError, UnknownKeyError
 from configdb_sync.errors import BusError, SettingsError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
 from configdb_sync.fuel.nodes.services import NodeServices
+from tests.peers.node_python import ensure_node_python
 from tests.support.cloud import Cloud
 from tests.support.installed_services import InstalledServices
 
@@ -26,6 +33,14 @@ pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite"])]
 NOVA_CONF = "[DEFAULT]\nram_allocation_ratio=1.5\n[vnc]\nnovncproxy_base_url=http://old\n"
 RATIO, QUOTA = "nova.conf:DEFAULT/ram_allocation_ratio", "nova.conf:DEFAULT/quota_instances"
 PASSWORD, OLD_URL = "nova.conf:neutron/password", "nova.conf:DEFAULT/novncproxy_base_url"
+READ_OPTIONS = """
+import json, sys
+from oslo_config import cfg
+names = ["o%d" % index for index in range(int(sys.argv[2]))]
+cfg.CONF.register_opts(map(cfg.StrOpt, names), "a")
+cfg.CONF(["--config-file", sys.argv[1]])
+print(json.dumps([cfg.CONF.a[name] for name in names]))
+"""
 
 
 @pytest.fixture
@@ -108,6 +123,21 @@ def test_a_stray_dollar_sign_is_refused_without_a_node(cloud: Cloud) -> None:
 
     assert all(map(is_refused, ["Xy7$kq2Lm", "a$$$B", "${Kq}"]))
     assert not any(map(is_refused, ["Xy7$$kq2Lm", r"a\$b", "a$1", "a$", "http://$my_ip:80", "x${my_ip}"]))
+
+
+@pytest.mark.needs("node-python")
+def test_mitakas_oslo_config_reads_an_accepted_password_as_typed(server: str, tmp_path: Path) -> None:
+    generator, key, accepted = random.Random(1), parse_key(PASSWORD), []
+    for _ in range(3000):
+        text = "".join(generator.choices("ab_1.$$\\{}%'\"#;=:, \t[", k=generator.randint(1, 6)))
+        with suppress(InvalidRuleError):
+            check_visible(key, text, is_secret_path)
+            check_option_text(key, text, is_secret_path, is_meant=False)
+            accepted.append(text)
+    assert len(accepted) > 1000
+    (tmp_path / "a.conf").write_text("[a]\n" + "".join(f"o{index}={text}\n" for index, text in enumerate(accepted)))
+    command = [ensure_node_python() / "bin/python2.7", "-Bc", READ_OPTIONS, tmp_path / "a.conf", str(len(accepted))]
+    assert json.loads(subprocess.check_output(command)) == accepted
 
 
 def test_correct_options_get_no_warning(cloud: Cloud, nodes: InstalledServices) -> None:

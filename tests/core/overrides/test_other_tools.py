@@ -70,10 +70,10 @@ def test_node_can_be_pinned_to_the_value_that_it_inherits(cloud: Cloud, served_a
 
 
 @sqlite_only
-def test_sync_warns_once_of_a_value_that_hiera_would_expand(cloud: Cloud) -> None:
+def test_value_that_hiera_would_drop_reaches_no_file(cloud: Cloud) -> None:
     cloud.call_api("PUT", ENVIRONMENT, "overrides", {"extra": "a%{b}"})
-    assert "contains %{" in str(cloud.sync())
-    assert "contains %{" not in str(cloud.sync())
+    assert "with nothing" in str(cloud.sync())
+    assert cloud.read_key("extra") == [None, None]
 
 
 @sqlite_only

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 import requests
 
+from configdb_sync.api import TypeMismatchError
 from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.core.overrides.outputs import Outputs
 from tests.peers import tuning_box
@@ -269,6 +270,53 @@ def test_stale_document_is_recognized_after_another_write(tool: Tool, between: d
         tool.sync_and_read()
         tool.put(2, document)
     assert tool.sync_and_read() == predict_rabbit(2, {"user": "ops"}, ROTATED)
+
+
+@both_servers
+@pytest.mark.parametrize("stale", [RABBIT["password"], "from-rule"])
+def test_stale_block_does_not_bring_back_a_password_that_a_rule_has_replaced(tool: Tool, stale: str) -> None:
+    for password in ("from-rule", "rotated-by-rule"):
+        tool.cloud.env.overrides.set("rabbit.password", password, all_nodes=True)
+        tool.sync_and_read()
+    tool.put(2, {"rabbit": OPS | {"password": stale}})
+    assert tool.sync_and_read() == predict_rabbit(2, {"user": "ops"}, {"password": "rotated-by-rule"})
+
+
+@both_servers
+def test_edited_leaf_stays_pinned_if_another_rule_has_the_same_value(tool: Tool) -> None:
+    tool.put(2, {"rabbit": {"user": "old"}})
+    tool.cloud.env.overrides.set("rabbit.user", "ops", all_nodes=True)
+    tool.put(2, {"rabbit": {"user": "ops"}})
+    tool.cloud.env.overrides.unset("rabbit.user", all_nodes=True)
+    assert tool.sync_and_read() == predict_rabbit(2, {"user": "ops"}, {})
+
+
+@both_servers
+def test_write_for_a_future_node_is_checked_against_the_existing_nodes(tool: Tool) -> None:
+    cloud = tool.cloud
+    tool.put(7, {"debug": "false", "rabbit": OPS})
+    cloud.env.overrides.set("workers", "8", node=7, new_node=True)
+    with pytest.raises(TypeMismatchError):
+        cloud.env.overrides.set("rabbit", "text", role="ironic", new_node=True)
+    change_rabbit_in_fuel(cloud, ROTATED)
+    cloud.sync()
+    cloud.add_node(7)
+    cloud.write(7, "globals", GLOBALS | {"rabbit": RABBIT | ROTATED})
+    cloud.sync()
+    # tuning-box shows the block only now, when its password no longer passes for a copy. It becomes a finding.
+    rabbit = RABBIT if cloud.is_tuning_box else OPS
+    assert cloud.read(7, "globals") == {"rabbit": rabbit | ROTATED, "debug": False, "workers": 8}
+    assert len(Outputs(cloud).watch()) == cloud.is_tuning_box
+
+
+@embedded_only
+def test_fuels_own_values_are_accepted_as_they_are(tool: Tool) -> None:
+    values = {"auth_key": "", "nova_db_password": "a$b ", "motd": "%{asctime}"}
+    tool.cloud.rewrite(2, "globals", **values)
+    tool.cloud.sync()
+    tool.put(2, tool.get(2, "values?effective") | {"debug": False})
+    tool.cloud.sync()
+    assert tool.cloud.read(2, "globals") == GLOBALS | values | {"debug": False}
 
 
 @embedded_only

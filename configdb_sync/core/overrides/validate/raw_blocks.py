@@ -17,6 +17,7 @@ from configdb_sync.basics.common.jsonvalues import (
     find_changed_paths,
     is_json_equal,
 )
+from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import (
     get_value,
@@ -73,19 +74,31 @@ def validate_raw_block(
     old_sent = {rule.key[0]: resolve(replace(old, value=get_value(old.sent, old.key))).value} if old else {}
     old_values = {leaf.key: leaf.value for leaf in old.own_leaves} if old else {}
     current = _list_current_blocks(rule, [other for other in related_rules if other is not old], nodes, now)
-    retired = {(entry.key, entry.digest) for data in nodes for entry in data.ledger.retired if entry.key[1:]}
+    fuel_blocks = _list_fuel_blocks(rule, nodes)
+    retired = _list_retired_secrets(rule, rule_set, nodes, fuel_blocks)
     pinned, changed = {}, {}
     for key, leaf in iter_leaves(rule.value, rule.key):
         is_same = is_json_equal(leaf, get_value(old_sent, key))
+        # Editing a pinned leaf keeps it pinned, unless the tool has gone back to Fuel's value.
+        copied_from = [[block] for block in fuel_blocks] if key in old_values else current
         if key in old_values and (is_same or is_json_equal(leaf, old_values[key])):
             pinned[key] = old_values[key]
         elif any(is_prefix(key, path) for path in proposal.named) or not (
-            is_same or is_copy(key, leaf, current) or (key, compute_digest(leaf)) in retired
+            is_same or is_copy(key, leaf, copied_from) or (key, compute_digest(leaf)) in retired
         ):
-            check_value(key, leaf)
+            if not any(is_json_equal(leaf, get_value(block, key[1:])) for block in fuel_blocks):
+                check_value(key, leaf)
             changed[key] = leaf
     if len(pinned) + len(changed) < len(list(iter_leaves(rule.value))):
-        _check_not_copied_from_one_node(rule, changed.keys() - {*proposal.named}, nodes)
+        unnamed_keys = changed.keys() - {*proposal.named}
+        if any(rule.scope.matches(data.node) for data in nodes):
+            _check_not_copied_from_one_node(rule, unnamed_keys, fuel_blocks)
+        elif secret_key := min(filter(is_secret_path, unnamed_keys), default=None):
+            # A block for a node that does not exist yet may have waited for weeks.
+            raise InvalidRuleError(
+                f"{format_key(secret_key)} differs from the other nodes' secret, so the block seems to be an old copy",
+                hint=f"send only the keys in {format_key(rule.key)} that the new node should get",
+            )
     if changed:
         proposal = replace(proposal, rule=replace(rule, value=build_mapping(changed)[rule.key[0]], sent=None))
         pinned |= iter_leaves(validate(proposal).value, rule.key)
@@ -120,10 +133,29 @@ def _list_current_blocks(
     return found.values()
 
 
-def _check_not_copied_from_one_node(rule: Rule, keys: Iterable[KeyPath], nodes: Collection[NodeData]) -> None:
+def _list_fuel_blocks(rule: Rule, nodes: Iterable[NodeData]) -> list[JsonOrAbsent]:
+    """Return the block that each node has without any override."""
+    source, (key,) = rule.data_source or "", rule.key
+    return [find_base_block(data, get_blocks(data.values, key), source, key) for data in nodes]
+
+
+def _list_retired_secrets(
+    rule: Rule, rule_set: RuleSet, nodes: Collection[NodeData], fuel_blocks: Collection[JsonOrAbsent]
+) -> set[tuple[KeyPath, str]]:
+    """Return the keys and digests of nested secrets that a node has had, and that Fuel or a rule may have replaced."""
+    former_rules = (leaf for leaf in rule_set.former_rules if leaf.key[0] == rule.key[0] and leaf.scope != rule.scope)
+    values = [(leaf.key, leaf.value) for leaf in former_rules if any(leaf.scope.matches(data.node) for data in nodes)]
+    retired = set()
+    for key, leaf in iter_leaves(rule.value, rule.key):
+        if key[1:] and is_secret_path(key):
+            old_values = [get_value(value, key[len(path) :]) for path, value in values if is_prefix(path, key)]
+            if leaf in old_values or is_copy(key, leaf, ([block] for block in fuel_blocks)):
+                retired.add((key, compute_digest(leaf)))
+    return retired | {(entry.key, entry.digest) for data in nodes for entry in data.ledger.retired if entry.key[1:]}
+
+
+def _check_not_copied_from_one_node(rule: Rule, keys: Iterable[KeyPath], blocks: Collection[JsonOrAbsent]) -> None:
     """Raise ``InvalidRuleError`` if a block with copies would give all nodes what Fuel gives only some of them."""
-    source, (top_key,) = rule.data_source or "", rule.key
-    blocks = [find_base_block(data, get_blocks(data.values, top_key), source, top_key) for data in nodes]
     for key in sorted(keys):
         leaf = get_value(rule.value, key[1:])
         if {is_json_equal(leaf, get_value(block, key[1:])) for block in blocks} == {True, False}:

@@ -11,13 +11,14 @@ from functools import cache, cached_property, partial
 from configdb_sync.basics.common.jsonvalues import Document, iter_scalars
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import LayerBuilder
-from configdb_sync.core.inventory.keys import is_prefix
+from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, Scope
 from configdb_sync.core.overrides.model.secrets import is_secret_key, read_secret_fields
 from configdb_sync.core.overrides.render.derived_values import list_other_names
 from configdb_sync.core.overrides.render.node_data import NodeData
+from configdb_sync.core.overrides.render.rendering import get_blocks
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.validate import keys, secrets
 from configdb_sync.core.overrides.validate.interpolation import Interpolator, check_expressions
@@ -79,6 +80,11 @@ class Validator:
     def _masked_keys(self) -> Collection[KeyPath]:
         return {*self.rule_set.sensitive_keys, *read_secret_fields(self.storage.read_bookkeeping())}
 
+    @cached_property
+    def _typical_nodes(self) -> list[NodeData]:
+        nodes = {node.roles: node for node in self.inventory.stored_nodes}.values()
+        return list(self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources)))
+
     def _read_samples(self, scope: Scope) -> list[Document]:
         if scope not in self._samples:
             self._samples[scope] = list(self.storage.read_sample_documents(self.inventory, scope))
@@ -99,6 +105,10 @@ class Validator:
         A value that is not new has been checked before, and converting it again could change it.
         """
         rule = proposal.rule
+        if not nodes and (is_new or rule.sent):
+            # A node that is added later will resemble the others, but may have more keys.
+            proposal = replace(proposal, new_key=True)
+            nodes = [data for data in self._typical_nodes if get_blocks(data.values, rule.key[0])]
         if rule.sent:
             nodes = [data for data in nodes if rule.data_source in data.values]
             rule = validate_raw_block(
@@ -154,11 +164,14 @@ class Validator:
             is_secret=is_secret,
         )
         members = [data.node for data in nodes]
+        documents = [document for data in nodes for document in data.values.values()]
         for key, text in iter_scalars(rule.value, rule.key):
-            if isinstance(text, str):
-                secrets.check_visible(key, text, is_secret)
-                check_option_text(key, text, is_secret, is_meant=proposal.interpolate)
-            if isinstance(text, str) and "%{" in text:
+            # Pinning a text that Fuel has written changes nothing about how it is read.
+            if not isinstance(text, str) or any(get_value(document, key) == text for document in documents):
+                continue
+            secrets.check_visible(key, text, is_secret)
+            check_option_text(key, text, is_secret, is_meant=proposal.interpolate)
+            if "%{" in text:
                 interpolator = self._future_interpolator
                 check_expressions(
                     key, text, members, interpolator, is_secret=is_secret(key), is_meant=proposal.interpolate
