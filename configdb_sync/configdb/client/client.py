@@ -6,6 +6,7 @@ In addition to its documented errors, every method can raise the errors of ``Api
 lost, the client checks whether the write succeeded.
 """
 
+import json
 from collections.abc import Callable, Sequence
 from functools import partial, partialmethod
 from typing import Self
@@ -19,6 +20,7 @@ from configdb_sync.configdb.client import api_paths, level_merge
 from configdb_sync.configdb.client.connection import BaseClient
 from configdb_sync.configdb.client.model import (
     OVERRIDES,
+    UNREADABLE_BLOCK,
     VALUES,
     ChangeAuthor,
     Component,
@@ -334,7 +336,16 @@ class ConfigDBClient(BaseClient):
         """Return a document and its ETag, if the server sends one. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
         path = api_paths.build_document_path(env_id, levels, definition_id, kind)
         with self._explain_missing_names(env_id, levels, definition_id):
-            return self._get_document(path, partial(self._documents.loads, (definition_id, kind)))
+            return self._get_document(path, partial(self._load_document, definition_id, kind))
+
+    def _load_document(self, definition_id: int, kind: str, body: bytes) -> Json:
+        try:
+            return self._documents.loads((definition_id, kind), body)
+        except ValueError:
+            # tuning-box stores whatever Python can parse, and one tool's block must not make the others unreadable.
+            if kind == VALUES or self.keeps_versions or not isinstance(document := json.loads(body), dict):
+                raise
+            return {key: _replace_if_unreadable(block) for key, block in document.items()}
 
     def hash_document(self, document: Document) -> str:
         """Hash a document like ``jsonvalues.hash_document``, reusing cached digests of identical blocks."""
@@ -517,3 +528,10 @@ def _validate_name(name: str) -> None:
         raise SettingsError(
             f"{name[:60]!r} is not a valid name", hint=f"use 1 to {MAX_NAME_LENGTH} characters, excluding NUL"
         )
+
+
+def _replace_if_unreadable(block: Json) -> Json:
+    try:
+        return jsonvalues.loads(json.dumps([block]))[0]
+    except ValueError:
+        return UNREADABLE_BLOCK

@@ -22,6 +22,8 @@ from configdb_sync.basics.hiera.keys import KeyPath
 
 VALUES = "values"
 OVERRIDES = "overrides"
+UNREADABLE_BLOCK = "(NaN, infinity or too many levels)"
+"""Stands for a block in tuning-box that is not valid JSON."""
 
 
 class Definition(msgspec.Struct, frozen=True):

@@ -41,7 +41,13 @@ from configdb_sync.configdb.server.document_store import (
     write_document,
 )
 from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, StaleETagError, quote_name
-from configdb_sync.configdb.server.key_operations import KEY_OPERATIONS, KeyPaths, get_keys, serialize_within_limits
+from configdb_sync.configdb.server.key_operations import (
+    KEY_OPERATIONS,
+    KeyPaths,
+    check_not_in_list,
+    get_keys,
+    serialize_within_limits,
+)
 from configdb_sync.configdb.server.locks import run_document_transaction
 from configdb_sync.configdb.server.messages import (
     ConfigDBRequest,
@@ -113,7 +119,10 @@ def run_key_operation(request: ConfigDBRequest, environment_id: int, path: Docum
         return json_response(get_keys(document, key_paths))
 
     def apply_operation(read_stored: Callable[[], DocumentContent]) -> DocumentContent:
-        document = KEY_OPERATIONS[operation](read_stored().to_json(), key_paths)
+        document = read_stored().to_json()
+        if operation == "delete" and request.synced is not None and path.kind == "overrides":
+            check_not_in_list(document, key_paths)
+        document = KEY_OPERATIONS[operation](document, key_paths)
         serialize_within_limits(document, request.limits.max_body_bytes)  # enforces the limits
         return build_content(document)
 

@@ -54,6 +54,17 @@ def delete_keys(document: Json, paths: Sequence[Sequence[Json]]) -> Json:
     return document
 
 
+def check_not_in_list(document: Json, paths: Sequence[Sequence[Json]]) -> None:
+    """Raise ``KeyPathError`` for a path into a list. Deleting it from an override would not restore Fuel's item."""
+    for path in paths:
+        for depth in range(1, len(path)):
+            if isinstance(_get_nested(document, path[:depth], path), list):
+                raise KeyPathError(
+                    f"{_format_path(path[:depth])} is a list, which is overridden as a whole; delete that key to"
+                    " restore Fuel's list, or set the list that you want"
+                )
+
+
 def get_keys(document: Json, paths: Sequence[Sequence[Json]]) -> list[Json]:
     """Return the value at each path. Raises ``KeyPathError``."""
     return [_get_nested(document, path, path) for path in paths]

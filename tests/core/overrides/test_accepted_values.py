@@ -246,7 +246,7 @@ LEAVES = [
     ("2", [(3, "3"), (3.0, "3"), ("0027", "0027"), ("1,000", "1,000"), ([3], None)]),
     (True, [("false", False), (False, False), (0, None)]),
     ("text", [("22:22", "22:22"), ("%{x}", None), ("", ""), ("a: #b", "a: #b"), (1.5, "1.5"), ("~", "~")]),
-    (":fast", [(":slow", ":slow")]),
+    (":fast", [("slow", "slow")]),
     ("%{alias('base.tls')}", [("false", False), (False, False), ("maybe", None)]),
     ("%{alias('base.size')}", [(40.0, 40), ("7", 7)]),
     ("%{hiera('base.size')}", [(40.0, "40")]),

@@ -365,6 +365,36 @@ def test_keys_set_pins_a_value_until_keys_delete(tool: Tool, node_id: int | None
 
 
 @embedded_only
+def test_deleting_an_item_does_not_shorten_fuels_list(tool: Tool) -> None:
+    tool.change_keys("set", 2, ["rabbit", "hosts", 0, "x"])
+    response = tool.send("PATCH", 2, "overrides/keys/delete", [["rabbit", "hosts", 0]])
+    assert (response.status_code, "rabbit.hosts is a list" in response.text) == (409, True)
+    tool.change_keys("delete", 2, ["rabbit", "hosts"])
+    assert tool.sync_and_read() == [RABBIT] * 2
+
+
+@pytest.mark.sample("NaN-node-*", "deep-environment-*")
+@pytest.mark.parametrize("server", ["tuning-box"])
+@both_levels
+@pytest.mark.parametrize("text", ["NaN", "[1e400]", pytest.param("[" * 300 + "]" * 300, id="deep")])
+def test_block_in_tuning_box_that_is_not_json_fails_no_stage(tool: Tool, node_id: int | None, text: str) -> None:
+    cloud, level = tool.cloud, "" if node_id is None else f"/nodes/{node_id}"
+    url = f"{tool.url}/environments/{ENVIRONMENT_ID}{level}/resources/globals/overrides"
+    body = f'{{"workers": 4, "odd": {text}}}'
+    assert requests.put(url, data=body, headers={"Content-Type": "application/json"}, timeout=60).ok
+    cloud.env.overrides.set("debug", False, all_nodes=True)
+    change_rabbit_in_fuel(cloud, ROTATED)
+    result = cloud.cli("sync", "--stage", "main")
+    assert result.code == ExitCode.OK, result.out + result.err
+    assert cloud.read(2, "globals") == {"rabbit": RABBIT | ROTATED, "workers": 4, "debug": False}
+    [finding] = Outputs(cloud).watch()
+    assert "odd is not JSON" in finding["text"]
+    cloud.env.overrides.clear()
+    tool.sync_and_read()
+    assert_files_are_original(cloud)
+
+
+@embedded_only
 @both_levels
 @pytest.mark.parametrize(("block", "key"), INVALID_BLOCKS)
 def test_rejected_write_names_the_key_and_changes_nothing(

@@ -19,6 +19,7 @@ from configdb_sync.basics.common.jsonvalues import (
 )
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.configdb.client.model import UNREADABLE_BLOCK
 from configdb_sync.core.inventory.keys import (
     get_value,
     is_prefix,
@@ -67,6 +68,8 @@ def validate_raw_block(
     ``resolve`` spells a rule's keys as the files do, and ``validate`` checks and converts the leaves that change.
     """
     rule = proposal.rule
+    if rule.value == UNREADABLE_BLOCK:
+        raise InvalidRuleError(f"{format_key(rule.key)} is not JSON {UNREADABLE_BLOCK}", hint="send the block again")
     related_rules = [
         other for other in rule_set.rules if any(leaf.key[0] == rule.key[0] for leaf in (other, *other.leaves))
     ]
