@@ -29,17 +29,13 @@ def read_json(request: Request[Any]) -> Any:
         raise http_error(415, "the Content-Type must be application/json")
     if requests.get_content_encoding(request.environ):
         raise http_error(415, "Content-Encoding is not supported; send the body uncompressed")
-    try:
-        # msgspec's decoder would accept duplicate keys.
-        return jsonvalues.loads(content.decode("utf-8"))
-    except ValueError as error:
-        raise http_error(400, f"the body is not valid JSON: {requests.describe_json_error(error)}") from None
+    return requests.parse_json_body(content, jsonvalues.loads)
 
 
 def reject_body(request: Request[Any]) -> None:
     """Raise ``HTTPError`` 400 if the request has a body. A Content-Type alone is fine."""
     # With `body_format: json`, Ansible's uri module sends "null" if the task has no body.
-    if requests.read_body(request.environ, MAX_UNEXPECTED_BODY_BYTES) not in {b"", b"null"}:
+    if requests.read_body(request.environ, MAX_UNEXPECTED_BODY_BYTES) not in {"", "null"}:
         raise http_error(400, "this request must not have a body")
 
 

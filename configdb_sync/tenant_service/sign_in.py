@@ -228,7 +228,7 @@ def _read_form(environ: Environ) -> dict[str, str]:
     if get_media_type(environ) != "application/x-www-form-urlencoded":
         raise http_error(415, "Content-Type must be application/x-www-form-urlencoded")
     try:
-        text = read_body(environ, _MAX_FORM_BYTES).decode("ascii")
+        text = read_body(environ, _MAX_FORM_BYTES)
         pairs = parse_qsl(text, keep_blank_values=True, strict_parsing=bool(text), errors="strict", max_num_fields=20)
     except ValueError:
         raise http_error(400, "the form data is malformed") from None

@@ -28,9 +28,9 @@ from configdb_sync.infrastructure.web.requests import (
     INVALID_ESCAPE,
     Environ,
     Preconditions,
-    describe_json_error,
     get_content_encoding,
     get_media_type,
+    parse_json_body,
     read_body,
     read_preconditions,
 )
@@ -144,10 +144,7 @@ class ConfigDBRequest:
     def _parse_body[Result](self, parse: Callable[[str], Result]) -> Result:
         text = self._read_body_text()
         check_value_count(text, "the body")
-        try:
-            return parse(text)
-        except ValueError as error:
-            raise http_error(400, f"the body is not valid JSON: {describe_json_error(error)}") from None
+        return parse_json_body(text, parse)
 
     def _read_body_text(self) -> str:
         media_type, encoding = get_media_type(self.environ), get_content_encoding(self.environ)
@@ -162,10 +159,7 @@ class ConfigDBRequest:
         body = read_body(self.environ, self.limits.max_body_bytes)
         if not body:
             raise http_error(400, "the body is empty")
-        try:
-            return body.decode("utf-8-sig")
-        except UnicodeDecodeError as error:
-            raise http_error(400, f"the body is not valid UTF-8 at byte {error.start + 1}") from None
+        return body
 
     def query[Result](self, callback: Callable[[Connection], Result]) -> Result:
         """Run ``callback`` on a consistent snapshot of the database."""

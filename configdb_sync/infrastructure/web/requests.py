@@ -7,7 +7,7 @@ ignored.
 import hashlib
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote_to_bytes
@@ -250,8 +250,8 @@ def compute_body_etag(body: bytes) -> str:
     return hashlib.sha256(body).hexdigest()[:_TAG_LENGTH]
 
 
-def read_body(environ: Environ, limit: int) -> bytes:
-    """Return the request body, which may be empty. Raises ``HTTPError`` 400, 411 or 413.
+def read_body(environ: Environ, limit: int) -> str:
+    """Return the text of the request body, which may be empty. Raises ``HTTPError`` 400, 411 or 413.
 
     Werkzeug's ``get_data`` is not used, because it does not detect a truncated body.
     """
@@ -269,7 +269,18 @@ def read_body(environ: Environ, limit: int) -> bytes:
         raise http_error(413, f"the body is larger than {limit} bytes")
     if not is_chunked and len(content) < length:
         raise http_error(400, f"the body is truncated: received {len(content)} of {length} bytes")
-    return content
+    try:
+        return content.decode("utf-8-sig")
+    except UnicodeDecodeError as error:
+        raise http_error(400, f"the body is not valid UTF-8 at byte {error.start + 1}; send it as UTF-8") from None
+
+
+def parse_json_body[Result](text: str, parse: Callable[[str], Result]) -> Result:
+    """Parse a request body with ``jsonvalues.loads`` or an equivalent function. Raises ``HTTPError`` 400."""
+    try:
+        return parse(text)
+    except ValueError as error:
+        raise http_error(400, f"the body is not valid JSON: {_describe_json_error(error)}") from None
 
 
 def _read_input(environ: Environ, remaining_bytes: int) -> bytes:
@@ -298,7 +309,7 @@ def get_content_encoding(environ: Environ) -> str:
     return "" if coding == "identity" else coding
 
 
-def describe_json_error(error: ValueError) -> str:
+def _describe_json_error(error: ValueError) -> str:
     """Describe a JSON decoding error for the client.
 
     The decoder's message is normally used, which is safe because it never quotes the document. There are two
