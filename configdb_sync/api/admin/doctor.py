@@ -9,6 +9,7 @@ from configdb_sync.api.wiring import sources
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import find_interrupted_batch
+from configdb_sync.api.wiring.runs import build_run_options
 from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.hints import add_environment
@@ -18,7 +19,7 @@ from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.inventory.selection import Names
 from configdb_sync.core.overrides.report.kept_overrides import describe_kept_overrides
-from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.node_list import get_skip_reason
 from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME
 from configdb_sync.infrastructure.store.runs import RunStore
@@ -56,6 +57,10 @@ def run_checks(
         discovery_timeout: How long to wait for the nodes to reply, in seconds.
         services: The systemd services that can be enabled in the settings, by name.
     """
+    try:
+        build_run_options(session.settings, environment_id or 1)
+    except SettingsError as error:
+        yield build_failed_check("settings", error)
     yield run_check("state directory", lambda: master.check_state_directory(session.state))
     database_check = run_check("database", lambda: _check_database(session))
     yield database_check

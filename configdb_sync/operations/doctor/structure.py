@@ -26,8 +26,10 @@ def check_structure(client: ConfigDBClient, environment_id: int, levels: Levels)
 
     Raises:
         EnvironmentMismatchError: The environment needs a repair, which the hint describes.
+        SettingsError: A template in ``levels`` is invalid.
         ConfigDBError: ConfigDB cannot be read, or two data sources have the same name.
     """
+    Addresses(environment_id, levels).validate()
     environment = client.get_environment(environment_id)
     if environment is None:
         raise _build_loss_error(environment_id, "is missing from this ConfigDB", ", which removes all overrides")
