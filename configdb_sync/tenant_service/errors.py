@@ -37,6 +37,7 @@ _TRANSLATIONS: dict[type[errors.ConfigDBSyncError], _Translation] = {
     tenant_errors.TenantDeletedError: _Translation(410),
     tenant_errors.OwnerDeletedError: _Translation(409),
     tenant_errors.TenantExistsError: _Translation(409),
+    tenant_errors.TooManyTenantsError: _Translation(409),
     tenant_errors.TenantNotDeletedError: _Translation(409),
     tenant_errors.TenantNotUpdatableError: _Translation(409),
     tenant_errors.ResourceBusyError: _Translation(409),

@@ -52,6 +52,10 @@ class TenantExistsError(TenantError):
     """The ID is in use, possibly by a tenant that is marked for deletion."""
 
 
+class TooManyTenantsError(TenantError):
+    """The registry has reached its limit."""
+
+
 class TenantNotDeletedError(TenantError):
     """The tenant cannot be recovered because it is not marked for deletion."""
 

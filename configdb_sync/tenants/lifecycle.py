@@ -21,6 +21,7 @@ from configdb_sync.tenants.errors import (
     TenantExistsError,
     TenantNotDeletedError,
     TenantNotUpdatableError,
+    TooManyTenantsError,
 )
 from configdb_sync.tenants.paths import find_text_problem
 from configdb_sync.tenants.results import TenantDeletion, build_tenant_environment
@@ -37,6 +38,7 @@ from configdb_sync.tenants.rows import (
     require_undeleted_tenant,
 )
 
+MAX_TENANTS = 100_000
 MAX_METADATA_KEYS = 64
 MAX_METADATA_KEY_LENGTH = 255
 MAX_METADATA_VALUE_LENGTH = 1024
@@ -76,15 +78,16 @@ def create_tenant(
     *,
     updatable: bool = True,
 ) -> Tenant:
-    """Create a tenant. Raises ``TenantExistsError`` or ``InvalidMetadataError``."""
+    """Create a tenant. Raises ``TenantExistsError``, ``TooManyTenantsError`` or ``InvalidMetadataError``."""
     tenant = _insert_tenant(transaction, tenant_id, metadata or {}, updatable=updatable)
     if tenant is None:
         raise _build_exists_error(_lock_existing_tenant(transaction, tenant_id))
+    _check_tenant_count(transaction)
     return tenant
 
 
 def ensure_tenant(transaction: RegistryTransaction, tenant_id: str) -> Tenant:
-    """Lock and return a tenant, creating it if it does not exist."""
+    """Lock and return a tenant, creating it if it does not exist. A sync needs it, so no limit applies."""
     return (
         transaction.lock_tenant(tenant_id)
         or _insert_tenant(transaction, tenant_id, {})
@@ -108,6 +111,7 @@ def put_tenant(
     if find_tenant(transaction.connection, tenant_id) is None:
         check_preconditions(None)
         if tenant := _insert_tenant(transaction, tenant_id, metadata or {}):
+            _check_tenant_count(transaction)
             return tenant, True
     tenant = _lock_existing_tenant(transaction, tenant_id)
     if tenant.is_deleted:
@@ -147,6 +151,15 @@ def _insert_tenant(
         return None
     transaction.add_audit_entry(tenant_id, "", "create", metadata=metadata)
     return parse_tenant(row)
+
+
+def _check_tenant_count(transaction: RegistryTransaction) -> None:
+    """Raise ``TooManyTenantsError`` if the tenant that was just inserted is one too many."""
+    if transaction.connection.execute(sa.select(sa.func.count()).select_from(TENANTS)).scalar_one() > MAX_TENANTS:
+        raise TooManyTenantsError(
+            f"the limit is {MAX_TENANTS:,} tenants, including deleted tenants that have not been purged",
+            hint="delete the tenants that you no longer need, and wait until they are purged",
+        )
 
 
 def _lock_existing_tenant(transaction: RegistryTransaction, tenant_id: str) -> Tenant:

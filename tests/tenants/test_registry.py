@@ -4,12 +4,14 @@ import pytest
 import sqlalchemy as sa
 
 from configdb_sync.infrastructure.store.tenant_schema import FORMER_HOMES
+from configdb_sync.tenants import lifecycle
 from configdb_sync.tenants.errors import (
     ResourceBusyError,
     ResourceMovedError,
     TenantDeletedError,
     TenantExistsError,
     TenantNotFoundError,
+    TooManyTenantsError,
 )
 from configdb_sync.tenants.outbox_worker import PURGE_DELAY_SECONDS, PurgeDelay
 from configdb_sync.tenants.paths import ResourcePath
@@ -140,3 +142,18 @@ def test_purge_delay_needs_several_checks_unless_retention_is_zero() -> None:
     delay.confirm_expired({"a": MONTH})
     clock.sleep(PURGE_DELAY_SECONDS)
     assert delay.confirm_expired({"a": MONTH, "b": 0}) == ["b"]
+
+
+def test_tenants_are_limited_except_for_a_sync(registry: Registry, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(lifecycle, "MAX_TENANTS", 2)
+    create_tenants(registry, "a", "b")
+    with pytest.raises(TooManyTenantsError, match="the limit is 2 tenants"):
+        create_tenants(registry, "c")
+    with pytest.raises(TooManyTenantsError):
+        registry.write(CHANGE_INFO, lambda transaction: lifecycle.put_tenant(transaction, "c", {}))
+    registry.ensure_home_tenant(CHANGE_INFO, 1, "home")
+    for tenant_id in "ab":
+        registry.mark_deleted(CHANGE_INFO, tenant_id, 0)
+        assert registry.purge(CHANGE_INFO, tenant_id)
+    create_tenants(registry, "c")
+    assert registry.get_tenant_with_holdings("c", 1)[0].id == "c"
