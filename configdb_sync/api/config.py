@@ -11,6 +11,7 @@ from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, CONFIGURATION_KEY, LevelPath
+from configdb_sync.basics.hiera.block_parser import MAX_JSON_BYTES
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import changes, edits
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
@@ -23,7 +24,7 @@ from configdb_sync.core.overrides.model.secrets import mask_bookkeeping
 from configdb_sync.core.overrides.parse import raw_edits
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEditor
 from configdb_sync.core.overrides.report.results import RawResult
-from configdb_sync.core.overrides.validate.values import Secret, check_value, unwrap_value
+from configdb_sync.core.overrides.validate.values import Secret, YamlText, check_value, unwrap_value
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
 
@@ -335,9 +336,10 @@ def _write_assignments(
                     hint="give only one of them",
                 )
             source = _require_data_source(data_source)
-            check_value((source,), value)
+            content, spelling = (value.parse(), value.spelling) if isinstance(value, YamlText) else (value, None)
+            check_value((source,), content, max_bytes=MAX_JSON_BYTES)
             return raw_edits.replace_documents(
-                documents, level_paths, source, kind, value, change_type=change_type, reason=reason
+                documents, level_paths, source, kind, content, spelling=spelling, change_type=change_type, reason=reason
             )
         path = parse_key(key)
         assignments.append(raw_edits.Assignment(path, *unwrap_value(path, value)))

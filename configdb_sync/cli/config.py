@@ -35,6 +35,7 @@ from configdb_sync.cli.override_flags import dry_run_option, with_sync
 from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.overrides.validate.values import YamlText
 from configdb_sync.errors import SettingsError
 
 _USE_FILE_HINT = "give the secret with --value-file FILE, or --value-file - for standard input"
@@ -219,9 +220,9 @@ def _read_value(key: str | None, text: str | None, file: Path | None, type_name:
     if type_name is None:
         raise SettingsError("the type of the value is missing", hint=f"give --type {'|'.join(typed.TYPES)}")
     if file is not None:
-        text = read_value_file(file)
-        text = text.removesuffix("\n").removesuffix("\r") if type_name == "str" else text
-        return typed.parse_value(text, type_name, f"the value file {file}")
+        text = read_value_file(file, type_name=type_name)
+        value = typed.parse_value(text, type_name, f"the value file {file}")
+        return YamlText(text) if type_name == "yaml" else value
     if text is None:
         if type_name != "null":
             raise SettingsError("the value is missing", hint="give --value TEXT or --value-file FILE")
@@ -234,4 +235,4 @@ def _read_value(key: str | None, text: str | None, file: Path | None, type_name:
     )
     value = typed.parse_value(text, type_name, error_subject)
     reject_secrets(key_path, value, _USE_FILE_HINT)
-    return value
+    return YamlText(text) if type_name == "yaml" else value

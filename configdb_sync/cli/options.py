@@ -8,14 +8,15 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import IO, Any, NoReturn
 
 import click
 
 from configdb_sync.api.wiring.session import Session, open_session
 from configdb_sync.api.workspace import Workspace
-from configdb_sync.basics.common.private_files import read_text_file, write_file_atomically
+from configdb_sync.basics.common.private_files import write_file_atomically
 from configdb_sync.basics.common.times import DURATION_EXAMPLES, match_duration
+from configdb_sync.basics.common.value_input import read_value
 from configdb_sync.basics.settings.loader import FAILURE_POLICY_CHOICES, MAX_ENVIRONMENT_ID, Settings
 from configdb_sync.basics.settings.parsers import format_setting
 from configdb_sync.cli.help import GENERAL_HEADING, TARGET_HEADING, GroupedOption, set_hint_environment
@@ -313,32 +314,26 @@ def file_option[F: Callable[..., Any]](
     return click.option(*names, type=path_type, metavar="FILE", help=text, **attributes)
 
 
-def read_text(path: Path, description: str, hint: str, *, private: bool = False) -> str:
-    """Read a text file, or standard input if ``path`` is ``-``.
-
-    A ``private`` file must have mode 0600 and belong to this user or root.
-
-    Raises ``SettingsError`` if the file cannot be read. The error refers to the file by ``description`` and includes
-    ``hint``.
-    """
-    return read_text_file(
-        path, description, hint, private=private, stream=sys.stdin.buffer if str(path) == "-" else None
-    )
+def get_input_stream(path: Path) -> IO[bytes] | None:
+    """Return standard input if ``path`` is ``-``."""
+    return sys.stdin.buffer if str(path) == "-" else None
 
 
-def read_secret(path: Path, description: str, hint: str, *, private: bool = False) -> str:
-    """Read a file that contains a secret. The arguments are the same as for ``read_text``.
+def read_value_file(
+    path: Path,
+    description: str = "the value file",
+    hint: str = "give --value-file the path of a file, or - for standard input",
+    *,
+    type_name: str = "str",
+    private: bool = False,
+) -> str:
+    """Like ``read_value``, but ``-`` is standard input.
 
     If the file does not exist, the error omits the path, because the user may have passed the secret itself by mistake.
     """
     if str(path) != "-" and not os.path.lexists(path):
         raise SettingsError(f"{description} was not found, or is in a directory that you cannot access", hint=hint)
-    return read_text(path, description, hint, private=private)
-
-
-def read_value_file(path: Path) -> str:
-    """Read the file given with ``--value-file``. Raises ``SettingsError`` if it cannot be read."""
-    return read_secret(path, "the value file", "give --value-file the path of a file, or - for standard input")
+    return read_value(path, description, hint, type_name=type_name, private=private, stream=get_input_stream(path))
 
 
 def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) -> None:

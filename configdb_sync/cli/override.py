@@ -20,7 +20,7 @@ from configdb_sync.cli.help import EditGroup
 from configdb_sync.cli.options import (
     NAILGUN_SETTINGS,
     check_bare_key,
-    read_secret,
+    read_value_file,
     reason_option,
     selection_options,
     show_secrets_option,
@@ -209,14 +209,13 @@ def set_overrides(
 
 
 def _read_secrets(assignments: Sequence[str]) -> list[tuple[KeyPath, Secret]]:
-    """Read the secret for each ``KEY=FILE`` argument, and strip the trailing line break."""
+    """Read the secret for each ``KEY=FILE`` argument."""
     if not all(assignment.partition("=")[2] for assignment in assignments):
         raise SettingsError("--from-file needs KEY=FILE", hint="for example: --from-file nova.db_password=-")
     files = [(key, Path(name)) for key, name in map(parse_assignment, assignments)]
     if sum(str(path) == "-" for _, path in files) > 1:
         raise SettingsError("standard input can be read for only one key", hint="put the other values in files")
-    texts = [(key, read_secret(path, f"the {format_key(key)} file", _USE_FILE_HINT)) for key, path in files]
-    return [(key, Secret(text.removesuffix("\n").removesuffix("\r"))) for key, text in texts]
+    return [(key, Secret(read_value_file(path, f"the {format_key(key)} file", _USE_FILE_HINT))) for key, path in files]
 
 
 @override.command("unset", example="configdb-sync override unset debug --role compute")

@@ -16,7 +16,7 @@ from configdb_sync.cli.formats import output_option, show_json_with_hints
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     file_option,
-    read_text,
+    get_input_stream,
     reason_option,
     selection_options,
     show_secrets_option,
@@ -36,8 +36,8 @@ from configdb_sync.cli.override_flags import (
 )
 from configdb_sync.cli.override_output import show_changed_rules, show_rule_change, sync_changed_nodes
 from configdb_sync.core.overrides.model.rules import Rule
-from configdb_sync.core.overrides.parse.file import OverridesFile, parse_file
-from configdb_sync.core.overrides.parse.file_apply import check_overrides_file
+from configdb_sync.core.overrides.parse.file import OverridesFile
+from configdb_sync.core.overrides.parse.file_apply import check_overrides_file, read_overrides_file
 from configdb_sync.core.overrides.report.results import ApplyResult, OverrideOutput
 from configdb_sync.core.overrides.validate.ownership import describe_manager
 from configdb_sync.errors import SettingsError
@@ -109,7 +109,7 @@ def _with_overrides_file(function: Callable[..., ExitCode]) -> Callable[..., Exi
                 "--syntax-only requires --dry-run, and cannot be combined with --exit-code or --format",
                 hint="to check the file's syntax, use --dry-run --syntax-only",
             )
-        file = parse_file(read_text(path, "the overrides file", "check the path"), None if str(path) == "-" else path)
+        file = read_overrides_file(path, get_input_stream(path))
         if syntax_only:
             check_overrides_file(file)
             show_message("The file's syntax is valid. Its keys, nodes and references were not checked.")

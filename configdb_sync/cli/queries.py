@@ -199,7 +199,7 @@ def find_keys(
     if value_file is not None:
         if value is not None:
             raise SettingsError("--value cannot be combined with --value-file", hint="give only one of them")
-        value = read_value_file(value_file).removesuffix("\n").removesuffix("\r")
+        value = read_value_file(value_file)
     search = env.find_stored if stored else env.find
     search_result = search(pattern, value=value, exact=value_file is not None, **options)
     rows: list[Any] = [_build_row(match) for match in search_result.matches]

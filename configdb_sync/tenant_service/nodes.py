@@ -20,7 +20,8 @@ from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.parameters import PageQuery, RequiredText
 from configdb_sync.tenants.representations import Body, Count
 
-_Names = Annotated[tuple[RequiredText, ...], Meta(max_length=100)]
+_MAX_NAMES = 100
+_Names = Annotated[tuple[RequiredText, ...], Meta(max_length=_MAX_NAMES)]
 
 
 class NodeValuesQuery(PageQuery, frozen=True, kw_only=True):

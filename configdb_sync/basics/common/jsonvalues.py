@@ -50,6 +50,9 @@ OUTPUT_VERSION = 1
 MAX_DEPTH = 200
 """The deepest nesting that is accepted from a server or file. Fuel's settings have fewer than 20 levels."""
 
+VALUE_OVERHEAD_BYTES = 32
+"""What a size limit adds for each nested value, because even an empty one takes memory."""
+
 
 # json.dumps with options would create a new encoder for every call.
 _CANONICAL_ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False, sort_keys=True)

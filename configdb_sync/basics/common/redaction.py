@@ -16,7 +16,7 @@ from typing import Any
 
 from configdb_sync.errors import ConfigDBSyncError
 
-_WORDS = re.compile(r"[a-z_-]{1,60}")
+_WORDS = re.compile(r"[A-Z]?[a-z_-]{1,60}|[A-Z_-]{1,60}")
 _MIN_SIMILARITY = 0.75
 _QUOTING_VALIDATION_ERROR = re.compile(
     r"(?P<problem>Object contains unknown field|Invalid enum value|Invalid value) "
@@ -34,7 +34,7 @@ def is_misspelling(name: object, valid_names: Iterable[str]) -> bool:
     """
     if not isinstance(name, str) or not _WORDS.fullmatch(name):
         return False
-    return bool(difflib.get_close_matches(name, list(valid_names), cutoff=_MIN_SIMILARITY))
+    return bool(difflib.get_close_matches(name.lower(), list(valid_names), cutoff=_MIN_SIMILARITY))
 
 
 def describe_validation_error(error: Exception, field_names: Iterable[str] = ()) -> str:

@@ -5,6 +5,7 @@ All parsing uses libyaml, whose error messages are constant strings. In contrast
 constructors quote their input.
 """
 
+import re
 from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -14,11 +15,18 @@ import yaml
 from yaml.constructor import ConstructorError
 from yaml.reader import ReaderError
 
-from configdb_sync.basics.common.jsonvalues import MAX_DEPTH
+from configdb_sync.basics.common.jsonvalues import MAX_DEPTH, VALUE_OVERHEAD_BYTES
 
 QUOTING_HINT = "correct the YAML; a value with a special character, such as ! * % @ { [ or :, needs single quotes"
 TAG_REASON = "an unquoted ! starts a tag, and this tag is not supported"
-_MAX_ALIASED_VALUES = 100_000
+MAX_YAML_VALUES = 500_000
+"""The number of keys and values in one text. PyYAML needs about 500 bytes of memory for each."""
+MAX_ALIAS_BYTES = 8 << 20
+"""The total size of the copies that the aliases in one text stand for."""
+_UNAMBIGUOUS_NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?(e[+-][0-9]+)?|[+-]?\.(inf|nan)", re.IGNORECASE)
+_NUMBER_TAGS = frozenset({"tag:yaml.org,2002:int", "tag:yaml.org,2002:float"})
+_NULL_TAG = "tag:yaml.org,2002:null"
+_BLANK_HINT = "put a value that starts with # in quotes; otherwise write the value, or null if you mean null"
 _MERGE_TAG = "tag:yaml.org,2002:merge"
 _SPECIAL_KEY_TAGS = frozenset({_MERGE_TAG, "tag:yaml.org,2002:value"})  # `<<` and `=`
 _MAX_NESTING = MAX_DEPTH + 10  # An overrides file adds a few levels around each value.
@@ -79,7 +87,15 @@ def convert_yaml_error(error: yaml.YAMLError, text: str) -> InvalidYamlError:
     reason = ", ".join(str(part) for part in (error.context, error.problem) if part)
     if isinstance(error, ConstructorError):
         reason = "the value does not match its YAML tag, or is not allowed here"
-    return InvalidYamlError(reason, Position.from_mark(mark, text) if mark else None)
+    if mark is None:
+        return InvalidYamlError(reason)
+    # Both characters look like a space. The parser notices a no-break space only on a later line.
+    if text.startswith("\t", mark.index):
+        return InvalidYamlError(reason, Position.from_mark(mark, text), "indent with spaces instead of tabs")
+    if (index := text.rfind(":\xa0", 0, mark.index)) >= 0:
+        hint = f"replace the no-break space after the colon at {Position(1, 1).advance(text, 0, index)} with a space"
+        return InvalidYamlError(reason, Position.from_mark(mark, text), f"{hint}, or else {QUOTING_HINT}")
+    return InvalidYamlError(reason, Position.from_mark(mark, text))
 
 
 def decode_utf8(raw: bytes) -> str:
@@ -100,21 +116,30 @@ def decode_yaml(source: str | bytes) -> str:
 
 
 def load_yaml(source: str | bytes, *, unique_keys: bool = True) -> Any:
-    """Parse one YAML document, allowing dates and keys of any type. Raises ``InvalidYamlError``.
+    """Parse one YAML document that a user wrote. Raises ``InvalidYamlError``.
 
-    By default, duplicate mapping keys are an error, because one of the values would be lost silently. Keys are
-    duplicates if they are equal (``1`` and ``0x1``) or have the same JSON form (``1`` and ``"1"``).
+    As on the command line, YAML 1.1's other notations for numbers, such as ``0027``, ``22:22`` and ``1_000``, are the
+    strings that the user wrote. The result may contain dates, and keys of any type.
 
-    Pass ``unique_keys=False`` for files written by Fuel. The last occurrence of a key then takes precedence.
+    Duplicate mapping keys are an error, because one of the values would be lost silently. Keys are duplicates if
+    YAML 1.1 considers them equal (``1`` and ``0x1``), or if they have the same text (``1`` and ``"1"``).
+
+    Pass ``unique_keys=False`` for files written by Fuel. They are read as YAML 1.1, and the last occurrence of a key
+    takes precedence.
     """
-    with _open_loader(source, _UniqueKeyLoader if unique_keys else _Loader) as loader:
+    with _open_loader(source, _UserInputLoader if unique_keys else _Loader) as loader:
         return loader.get_single_data()
 
 
-def load_yaml_as_strings(text: str) -> Any:
-    """Parse YAML that ``load_yaml`` accepts, but keep all scalars, such as ``1.10`` and ``no``, as strings."""
-    with _open_loader(text, _StringScalarLoader) as loader:
-        return loader.get_single_data()
+def load_spelling(text: str) -> Any:
+    """Parse YAML that ``load_yaml`` accepts, but keep all scalars, such as ``1.10`` and ``no``, as strings.
+
+    Raises ``InvalidYamlError`` for a null that is not spelled out, which is usually a forgotten value.
+    """
+    with _open_loader(text, _SpellingLoader) as loader:
+        if (spelling := loader.get_single_data()) is None:
+            raise InvalidYamlError("the value is blank", Position(1, 1), _BLANK_HINT)
+        return spelling
 
 
 def compose_yaml(source: str | bytes) -> yaml.Node | None:
@@ -160,7 +185,18 @@ class _Loader(yaml.CSafeLoader):
         super().flatten_mapping(node)  # The base class also handles the `=` key.
 
 
-class _UniqueKeyLoader(_Loader):
+class _UserInputLoader(_Loader):
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        if (
+            isinstance(node, yaml.ScalarNode)
+            and node.tag in _NUMBER_TAGS
+            and not _UNAMBIGUOUS_NUMBER.fullmatch(node.value)
+            # Leave a tag that does not match its text to the base class, which rejects it.
+            and node.tag == self.resolve(yaml.ScalarNode, node.value, (True, False))
+        ):
+            return node.value
+        return super().construct_object(node, deep=deep)
+
     def construct_document(self, node: yaml.Node) -> Any:
         # Check all nodes first, because constructing a mapping copies the keys that it merges with `<<` into its node.
         nodes = [node]
@@ -175,7 +211,7 @@ class _UniqueKeyLoader(_Loader):
     def _check_keys(self, key_nodes: list[yaml.ScalarNode]) -> None:
         seen_forms: set[Hashable] = set()
         for node in key_nodes:
-            key = node.value if node.tag in _SPECIAL_KEY_TAGS else self.construct_object(node, deep=True)
+            key = node.value if node.tag in _SPECIAL_KEY_TAGS else super().construct_object(node, deep=True)
             if key in seen_forms or node.value in seen_forms:
                 raise InvalidYamlError(
                     "a mapping has a duplicate key", self._find_position(node), "remove one of the two keys"
@@ -183,8 +219,10 @@ class _UniqueKeyLoader(_Loader):
             seen_forms.update((key, node.value))
 
 
-class _StringScalarLoader(_Loader):
+class _SpellingLoader(_Loader):
     def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        if node.tag == _NULL_TAG and not node.value:
+            raise InvalidYamlError("the value is blank", self._find_position(node), _BLANK_HINT)
         return node.value if isinstance(node, yaml.ScalarNode) else super().construct_object(node, deep=deep)
 
 
@@ -202,29 +240,33 @@ def _open_loader(source: str | bytes, loader_class: type[_Loader]) -> Iterator[_
 
 
 def _check_size(text: str) -> None:
-    """Raise ``InvalidYamlError`` for alias bombs, and for nesting that would overflow PyYAML's C stack."""
-    max_aliased_count = _MAX_ALIASED_VALUES + len(text)
-    value_count = aliased_count = 0
+    """Raise ``InvalidYamlError`` for text that would exhaust the memory, or overflow PyYAML's C stack."""
+    total_size = aliased_size = value_count = 0
     open_collections: list[tuple[str | None, int]] = []
     sizes_by_anchor: dict[str | None, int] = {}
     for event in yaml.parse(text, Loader=yaml.CSafeLoader):
         if isinstance(event, yaml.ScalarEvent):
-            value_count += 1
+            sizes_by_anchor[event.anchor] = VALUE_OVERHEAD_BYTES + len(event.value)
+            total_size += sizes_by_anchor[event.anchor]
         elif isinstance(event, yaml.CollectionStartEvent):
             if len(open_collections) >= _MAX_NESTING:
                 position = Position.from_mark(event.start_mark, text)
                 raise InvalidYamlError("nested too deeply", position, "use fewer levels")
-            open_collections.append((event.anchor, value_count))
+            open_collections.append((event.anchor, total_size))
             # Until the collection ends, an alias to it is recursive, and so exceeds any limit.
-            sizes_by_anchor[event.anchor] = max_aliased_count + 1
-            value_count += 1
+            sizes_by_anchor[event.anchor] = MAX_ALIAS_BYTES + 1
+            total_size += VALUE_OVERHEAD_BYTES
         elif isinstance(event, yaml.CollectionEndEvent):
-            anchor, earlier_count = open_collections.pop()
-            sizes_by_anchor[anchor] = value_count - earlier_count
+            anchor, earlier_size = open_collections.pop()
+            sizes_by_anchor[anchor] = total_size - earlier_size
         elif isinstance(event, yaml.AliasEvent):
-            size = sizes_by_anchor.get(event.anchor, 1)
-            value_count += size
-            aliased_count += size
-            if aliased_count > max_aliased_count:
-                position = Position.from_mark(event.start_mark, text)
-                raise InvalidYamlError("aliases expand to too many values", position, "use fewer aliases")
+            size = sizes_by_anchor.get(event.anchor, 0)
+            total_size += size
+            aliased_size += size
+            if aliased_size > MAX_ALIAS_BYTES:
+                reason = f"aliases expand to more than {MAX_ALIAS_BYTES >> 20} MiB"
+                raise InvalidYamlError(reason, Position.from_mark(event.start_mark, text), "use fewer aliases")
+        value_count += isinstance(event, yaml.NodeEvent)
+        if value_count > MAX_YAML_VALUES:
+            reason = f"there are more than {MAX_YAML_VALUES:,} keys and values"
+            raise InvalidYamlError(reason, Position.from_mark(event.start_mark, text), "split the file")

@@ -7,8 +7,9 @@ import click
 
 from configdb_sync.api.admin.keystone import INTERFACES, Registration, register_configdb
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.basics.settings.parsers import parse_secret, parse_setting
 from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.options import file_option, read_secret, with_session
+from configdb_sync.cli.options import file_option, read_value_file, with_session
 from configdb_sync.cli.output import show_message
 from configdb_sync.errors import SettingsError
 
@@ -74,11 +75,10 @@ def register(session: Session, *, interfaces: tuple[str, ...], password_file: Pa
 
 
 def _read_password(path: Path) -> str:
-    """Read a password from a private file or from standard input, and strip the line ending."""
-    text = read_secret(path, "the password file", _PASSWORD_FILE_HINT, private=True)
-    password = text.removesuffix("\n").removesuffix("\r")
+    """Read a password from a private file or from standard input."""
+    password = read_value_file(path, "the password file", _PASSWORD_FILE_HINT, private=True)
     if not password or "\n" in password or len(password) > _MAX_PASSWORD_LENGTH:
         raise SettingsError(
             f"the password file {path} is empty, too long, or has several lines", hint=_PASSWORD_FILE_HINT
         )
-    return password
+    return parse_setting(f"the password file {path}", "password", password, parse_secret)

@@ -10,7 +10,7 @@ import yaml
 
 from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.jsonvalues import Json, is_valid_unicode
-from configdb_sync.basics.common.yaml_input import load_yaml
+from configdb_sync.basics.common.yaml_input import InvalidYamlError, load_spelling, load_yaml
 from configdb_sync.errors import SettingsError
 
 FORMATS = ("plain", "json", "yaml")
@@ -47,11 +47,12 @@ def check_json(value: Any) -> None:
     """Raise ``ValueError`` if a value cannot be represented in JSON or is nested too deeply."""
     jsonvalues.check_depth(value)
     if not all(map(_has_json_type, _iter_nested_values(value))):
-        raise ValueError("JSON does not support dates, binary data, non-string keys, NaN or infinity")
+        raise ValueError("JSON has no dates, binary data, non-string keys, NaN or infinity, so put them in quotes")
 
 
 def _parse_yaml(text: str) -> Json:
     value = load_yaml(text)
+    load_spelling(text)  # Rejects a blank value.
     check_json(value)
     return value
 
@@ -86,6 +87,8 @@ def parse_value(text: str, type_name: str, label: str = "the value") -> Json:
     """
     try:
         return _PARSERS[type_name](text)
+    except InvalidYamlError as error:
+        raise SettingsError(f"cannot parse {label} as {type_name}: {error}", hint=error.hint) from None
     except json.JSONDecodeError as error:
         reason = f"not JSON, line {error.lineno}, column {error.colno}"
     except ValueError as error:

@@ -98,6 +98,8 @@ def resolve_node(name: str, nodes: Sequence[Node]) -> Node:
         hint = f"{suggestion}known nodes: {format_names(node.id for node in nodes) or 'none'}"
         if any(node.has_role(name) for node in nodes):
             hint = f"that name is a role; use `role={name}`"
+        elif "," in name:
+            hint = "name each node separately; an overrides file or rule set needs one entry for each node"
         raise UnknownNodeError(f"there is no node {name!r}", hint=hint)
     return matches[0]
 

@@ -1,5 +1,6 @@
 """Parse the ``node`` and ``role`` arguments, which select nodes."""
 
+import re
 from collections.abc import Iterable
 from typing import Literal, NamedTuple
 
@@ -30,6 +31,11 @@ def parse_names(names: Names | None, kind: Literal["node", "role"]) -> tuple[str
         if not name.strip() or not name.isprintable():
             raise SettingsError(
                 f"{name[:MAX_NAME_LENGTH]!a} is not the name of a {kind}", hint="see `configdb-sync node list`"
+            )
+        if kind == "role" and re.search(r"[,; ]", name.strip()):
+            raise SettingsError(
+                f"{name[:MAX_NAME_LENGTH]!a} is not the name of one role",
+                hint="name each role separately; an overrides file or rule set needs one entry for each role",
             )
     return distinct_names
 

@@ -21,6 +21,7 @@ from configdb_sync.core.overrides.model.rules import Rule, Target
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import render
 from configdb_sync.core.overrides.store.storage import OverrideStorage
+from configdb_sync.core.overrides.validate.limits import check_growth, measure_rules
 from configdb_sync.core.overrides.validate.raw_blocks import describe_refusal, select_replaced_rules
 from configdb_sync.core.overrides.validate.rules import Proposal
 from configdb_sync.core.overrides.validate.validator import Validator
@@ -77,12 +78,18 @@ def plan_adoption(
 
     if not rule_set.revision and any(data.ledger.synced and not data.ledger.revision for data in nodes):
         added = storage.read_old_raw_blocks(rule_set, ()).convert((), now)
-    else:
+    elif keys:
+        usage = measure_rules(rule_set.rules)
         for index, document in enumerate(documents):
             edits = dict(document.edits)
             for key, block in document.edits.items():
                 try:
-                    added += [] if block is ABSENT else [accept(document, key, block)]
+                    new_rules = [] if block is ABSENT else [accept(document, key, block)]
+                    old_rules = select_replaced_rules(rule_set, document, {key: block})
+                    new_usage = usage + measure_rules(new_rules) - measure_rules(old_rules)
+                    check_growth(usage, new_usage)
+                    usage = new_usage
+                    added += new_rules
                 except SettingsError as error:
                     rejections[Target(document.scope, key, document.data_source)] = describe_refusal(error)
                     del edits[key]

@@ -32,7 +32,7 @@ JSON = st.recursive(
         ("str", " 12 ", " 12 "),
         ("str", "", ""),
         ("json", '{"a": [1.0, null]}', {"a": [1.0, None]}),
-        ("yaml", "a: [yes, 012, '1']", {"a": [True, 10, "1"]}),
+        ("yaml", "a: [yes, 012, '1']", {"a": [True, "012", "1"]}),
     ],
 )
 def test_text_is_parsed_as_the_named_type(type_name: str, text: str, value: Any) -> None:

@@ -17,7 +17,8 @@ from msgspec import UNSET, Meta
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.redaction import describe_validation_error
-from configdb_sync.basics.common.yaml_input import InvalidYamlError, load_yaml, load_yaml_as_strings
+from configdb_sync.basics.common.suggestions import suggest_names
+from configdb_sync.basics.common.yaml_input import InvalidYamlError, load_spelling, load_yaml
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.configdb.client import typed
@@ -159,12 +160,15 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
     with add_location_to_errors(path):
         try:
             document = load_yaml(text)
+            if document is None:
+                raise InvalidFileError("the overrides file is empty")
             if is_openstack_config(document):
-                return _convert_openstack_config(parse_openstack_config(document, load_yaml_as_strings(text)), path)
+                return _convert_openstack_config(parse_openstack_config(document, load_spelling(text)), path)
             if isinstance(document, dict):
                 formats.OVERRIDES_FILE.check(document, f"the overrides file {path}" if path else None)
                 _convert_until_dates_to_text(document.get("overrides"))
             content = msgspec.convert(document, FileContent)
+            spellings = dict(_iter_values_as_written(text))
         except InvalidYamlError as error:
             raise InvalidFileError(f"the overrides file has invalid YAML at {error}", hint=error.hint) from None
         except (ValueError, msgspec.ValidationError) as error:
@@ -172,7 +176,7 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
             hint = f"{advice}; {InvalidFileError.hint}"
             raise InvalidFileError(f"the overrides file is invalid: {reason}", hint=hint) from None
         check_name(content.name)
-    return OverridesFile(content, path, dict(_iter_values_as_written(text)), is_local=True)
+    return OverridesFile(content, path, spellings, is_local=True)
 
 
 def convert_document(document: Json) -> OverridesFile:
@@ -187,7 +191,8 @@ def convert_document(document: Json) -> OverridesFile:
 
 def _describe_structure_error(error: Exception) -> tuple[str, str]:
     """Return the problem and the advice for an invalid field. Entries are numbered from 1, as in other errors."""
-    reason = describe_validation_error(error, (*Entry.__struct_fields__, *FileContent.__struct_fields__))
+    field_names = (*Entry.__struct_fields__, *FileContent.__struct_fields__)
+    reason = describe_validation_error(error, field_names)
     if match := re.search(r"\$\.overrides\[([0-9]+)\]", reason):
         reason = f"entry {int(match[1]) + 1}: {reason}"
         advice = (
@@ -195,6 +200,12 @@ def _describe_structure_error(error: Exception) -> tuple[str, str]:
         )
     else:
         advice = f"the top-level fields are {', '.join(FileContent.__struct_fields__)}"
+    if match := re.search(r"unknown field '(.+?)'", reason):
+        advice = suggest_names(match[1].lower(), field_names) + advice
+    elif reason.endswith("got 'null' - at '$.overrides'"):
+        advice = "for a file without rules, write 'overrides: []'"
+    elif re.search(r"str.*got '(bool|int|float|date)'", reason):
+        advice = "put the text in quotes"
     return reason, advice
 
 
@@ -267,6 +278,6 @@ def _convert_until_dates_to_text(entries: Json) -> None:
 
 def _iter_values_as_written(text: str) -> Iterator[tuple[int, Json]]:
     """Yield each entry's index and its value with the scalars as written. References are skipped."""
-    for index, entry in enumerate(load_yaml_as_strings(text)["overrides"]):
+    for index, entry in enumerate(load_spelling(text)["overrides"]):
         if not _is_reference(value := entry.get("value")):
             yield index, decode_value(value)

@@ -1,21 +1,22 @@
 """Read, validate and apply an overrides file, and resolve its file and variable references."""
 
-import os
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
+from typing import IO
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.private_files import read_text_file
-from configdb_sync.basics.common.yaml_input import load_yaml_as_strings
+from configdb_sync.basics.common.value_input import read_value
+from configdb_sync.basics.common.yaml_input import load_spelling
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import typed
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.nodes import AmbiguousNodeError, UnknownNodeError
-from configdb_sync.core.inventory.selection import Names
+from configdb_sync.core.inventory.selection import Names, parse_names
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.expiry import parse_expiry
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
@@ -66,12 +67,13 @@ class ApplyOptions:
     replace_damaged: bool = False
     ownership: Ownership = Ownership.SHARE
     check: Callable[[RuleSet], None] = lambda _rule_set: None
-    resolved_values: dict[int, tuple[Json, bool]] = field(default_factory=dict, repr=False)
+    resolved_values: dict[int, tuple[Json, Json, bool]] = field(default_factory=dict, repr=False)
 
 
-def read_overrides_file(path: Path) -> OverridesFile:
-    """Read and parse an overrides file. Raises ``SettingsError``."""
-    return parse_file(read_text_file(path, "the overrides file", "check the path"), path)
+def read_overrides_file(path: Path, stream: IO[bytes] | None = None) -> OverridesFile:
+    """Read and parse an overrides file, or else ``stream``. Raises ``SettingsError``."""
+    text = read_text_file(path, "the overrides file", "check the path", stream=stream)
+    return parse_file(text, None if stream else path)
 
 
 def check_overrides_file(file: OverridesFile) -> None:
@@ -81,6 +83,7 @@ def check_overrides_file(file: OverridesFile) -> None:
         with add_location_to_errors(file.path, index):
             key = parse_key(entry.key)
             expires_at = None if entry.until is None else parse_expiry(entry.until)
+            parse_names(entry.role, "role")
             check_reason(get_copied_fields(entry)["reason"])
             if entry.remove:
                 check_target(key, ABSENT)
@@ -179,7 +182,7 @@ def _build_proposal(
     entry = file.content.overrides[index]
     if index not in options.resolved_values:
         options.resolved_values[index] = _resolve_value(file, index, key)
-    value, sensitive = options.resolved_values[index]
+    value, spelling, sensitive = options.resolved_values[index]
     rule = Rule(
         scope=_resolve_scope(editor, entry),
         key=key,
@@ -194,7 +197,7 @@ def _build_proposal(
     )
     return Proposal(
         rule,
-        file.spellings.get(index),
+        spelling,
         new_key=entry.new_key or options.new_key,
         new_node=entry.new_node or options.new_node,
         change_type=entry.change_type or options.change_type,
@@ -232,8 +235,8 @@ def _resolve_scope(view: OverrideView, entry: Entry) -> Scope:
     return scope
 
 
-def _resolve_value(file: OverridesFile, index: int, key: KeyPath) -> tuple[Json, bool]:
-    """Return the checked value of the entry at ``index``, and whether it is sensitive."""
+def _resolve_value(file: OverridesFile, index: int, key: KeyPath) -> tuple[Json, Json, bool]:
+    """Return the checked value of the entry at ``index``, its spelling, and whether it is sensitive."""
     entry, spelling = file.content.overrides[index], file.spellings.get(index)
     value = None if entry.remove else decode_value(entry.value)
     sensitive = entry.sensitive
@@ -248,7 +251,7 @@ def _resolve_value(file: OverridesFile, index: int, key: KeyPath) -> tuple[Json,
         sensitive = True
     value = restore_spelling(key, value, spelling)
     check_value(key, value, sensitive=sensitive)
-    return value, sensitive
+    return value, spelling, sensitive
 
 
 def _read_reference(reference: Reference, directory: Path, *, private: bool) -> tuple[Json, Json]:
@@ -259,18 +262,14 @@ def _read_reference(reference: Reference, directory: Path, *, private: bool) -> 
             reference has the type ``yaml``.
     """
     typed.check_storable_strings([reference.file, reference.env])
-    if reference.file:
-        hint = "relative paths are resolved from the directory of the overrides file"
-        text = read_text_file(directory / reference.file, "the value file", hint, private=private)
-        text = text.removesuffix("\n").removesuffix("\r")
-    elif reference.env in os.environ:
-        text = os.environ[reference.env]
-    else:
-        raise InvalidRuleError(f"{reference} is not set", hint="set the variable to the override's value")
+    source = directory / reference.file if reference.file else reference.env
+    hint = "relative paths are resolved from the directory of the overrides file"
+    text = read_value(source, "the value file", hint, type_name=reference.type, private=private)
     if not text.strip():
         raise InvalidRuleError(f"{reference} is empty", hint="store the override's value there")
     try:
         value = typed.parse_value(text, reference.type, str(reference))
     except SettingsError as error:
-        raise InvalidRuleError(error.message, hint="correct the value, or the `type` of the reference") from None
-    return value, load_yaml_as_strings(text) if reference.type == "yaml" else None
+        hint = error.hint if reference.type == "yaml" else "correct the value, or the `type` of the reference"
+        raise InvalidRuleError(error.message, hint=hint) from None
+    return value, load_spelling(text) if reference.type == "yaml" else None

@@ -5,12 +5,13 @@ rules, so its documents are written as they are.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, dumps, is_json_equal
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.basics.hiera.splitter import MAX_DOCUMENT_BYTES
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.edits import has_key, replace_blocks, set_value
 from configdb_sync.configdb.client.model import (
@@ -45,6 +46,7 @@ class RawEdit:
         update: A function that takes the current document and returns the new one. It may be called more than once.
         named: See ``Proposal``. The state of these keys is reported even if they do not change.
         released: The keys whose kept rules are removed. See ``Rule.is_kept``.
+        spelling: The whole document with its scalars as the user wrote them, if it was parsed from YAML.
     """
 
     address: DocumentAddress
@@ -52,6 +54,7 @@ class RawEdit:
     update: Callable[[dict[str, Json]], dict[str, Json]]
     named: Collection[KeyPath] = ()
     released: Collection[KeyPath] = ()
+    spelling: Json = field(default=None, repr=False)
 
     def apply(self, document: dict[str, Json]) -> DocumentEdit:
         """Return a document before and after the edit. Raises ``SettingsError``."""
@@ -221,6 +224,11 @@ class RawEditor(RawDocuments):
                 None, (), (), {}, editor.load_masker(NO_RULES), node_ids=node_ids, documents=tuple(results)
             )
         for result in plain_edits:
+            if len(dumps(result.after)) > max(MAX_DOCUMENT_BYTES, len(dumps(result.before))):
+                raise SettingsError(
+                    f"the document would be larger than {MAX_DOCUMENT_BYTES >> 20} MiB, the limit for a node's file",
+                    hint="copy large content to the nodes, and store its path",
+                )
             for key in result.changed_keys:
                 check_no_mask(key, get_value(result.after, key))
 
@@ -239,8 +247,9 @@ class RawEditor(RawDocuments):
                 replaced |= select_replaced_rules(rule_set, document, blocks, keys)
                 for key, block in replace_blocks({}, blocks).items():
                     rule = document.build_rule(key, block, editor.author, editor.now, request.reason)
+                    spelling = (edit.spelling or {}).get(key)
                     named = [path for path in edit.named if path[0] == key]
-                    proposals.append(Proposal(rule, new_key=True, change_type=change_type, named=named))
+                    proposals.append(Proposal(rule, spelling, new_key=True, change_type=change_type, named=named))
             return [*(rule for rule in request.edit(rule_set) if rule not in replaced), *proposals]
 
         discarded = [

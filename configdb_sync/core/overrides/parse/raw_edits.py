@@ -18,13 +18,14 @@ from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddre
 from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix, replace_value, suggest_keys
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.rules import Scope
+from configdb_sync.core.overrides.options.service_options import restore_spelling
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEdit, RawEditor, check_not_bookkeeping
 from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.report.results import RawResult
 from configdb_sync.core.overrides.validate.keys import resolve_key
 from configdb_sync.core.overrides.validate.types import convert_value
-from configdb_sync.core.overrides.validate.values import TypeMismatchError, UnknownKeyError
+from configdb_sync.core.overrides.validate.values import TypeMismatchError, UnknownKeyError, check_booleans
 from configdb_sync.errors import SettingsError
 
 _SET_ACTIONS = {VALUES: "config set", OVERRIDES: "config override"}
@@ -50,6 +51,7 @@ def replace_documents(
     kind: str,
     content: Json,
     *,
+    spelling: Json = None,
     change_type: bool = False,
     reason: str | None = None,
 ) -> RawResult:
@@ -60,7 +62,13 @@ def replace_documents(
             "the content of a data source must be a mapping", hint="pass `key`, or give a JSON or YAML mapping"
         )
 
-    raw_edits = [RawEdit(documents.locate(levels, data_source), kind, lambda _: content) for levels in level_paths]
+    addresses = [documents.locate(levels, data_source) for levels in level_paths]
+    if spelling:
+        content = {key: restore_spelling((key,), block, spelling[key]) for key, block in content.items()}
+    # The blocks of rules are checked against the nodes, and may yet become strings.
+    for address in (address for address in addresses if not documents.has_rules(address, kind)):
+        check_booleans((), content, spelling, map(documents.read_base, [address]))
+    raw_edits = [RawEdit(address, kind, lambda _: content, spelling=spelling) for address in addresses]
     return documents.write(raw_edits, ChangeRequest(_SET_ACTIONS[kind], reason=reason), change_type=change_type)
 
 
@@ -107,6 +115,7 @@ def set_keys(
                 hint=f"{_format_suggestions(documents, nodes, key)}use `new_key` to add it",
             )
         new_values[address][key] = assignment.value if change_type else _convert_assignment(assignment, replaced_values)
+        check_booleans(key, new_values[address][key], assignment.spelling, replaced_values)
 
     def update(address: DocumentAddress, document: dict[str, Json]) -> dict[str, Json]:
         for key, value in new_values[address].items():

@@ -1,15 +1,16 @@
 """Apply a change request in memory: validate it, update the holds, and preview its effect on the nodes."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial, reduce
 from itertools import chain
 from typing import NamedTuple
 
-from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.adoption import Adoption
 from configdb_sync.core.overrides.model.history_entries import Change
@@ -38,6 +39,7 @@ from configdb_sync.core.overrides.report.warnings import (
     OverrideWarning,
 )
 from configdb_sync.core.overrides.tracking.states import NodeState
+from configdb_sync.core.overrides.validate.limits import check_growth, measure_rules
 from configdb_sync.core.overrides.validate.ownership import check_restored_rules, resolve_ownership
 from configdb_sync.core.overrides.validate.rules import (
     Proposal,
@@ -45,8 +47,8 @@ from configdb_sync.core.overrides.validate.rules import (
     check_proposal,
     check_services,
 )
-from configdb_sync.core.overrides.validate.validator import list_implied_names
-from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_reason
+from configdb_sync.core.overrides.validate.validator import Validator, list_implied_names
+from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_booleans, check_reason
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.readers.model import ReaderMap
 
@@ -152,6 +154,10 @@ class ChangePlanner(OverrideView):
         entries = list(request.edit(current))
         proposals = [entry for entry in entries if isinstance(entry, Proposal)]
         other_rules = [entry for entry in entries if isinstance(entry, Rule)]
+        # Check the limits before the slow validation too. It has yet to find out what a raw block pins.
+        usage = measure_rules(current.rules)
+        known_parts = [replace(item.rule, value={}) if item.rule.sent else item.rule for item in proposals]
+        check_growth(usage, measure_rules([*other_rules, *known_parts]))
         _check_ids_are_unique([*other_rules, *(proposal.rule for proposal in proposals)])
         check_restored_rules(current.rules, other_rules, self.now)
         for proposal in _select_new_values(proposals, current):
@@ -181,6 +187,7 @@ class ChangePlanner(OverrideView):
         other_rules = [rule for rule in other_rules if rule.id not in requested_ids]
         rules = resolve_ownership(current.rules, [*other_rules, *requested], requested, request.ownership, self.now)
         rules = _keep_authors(rules, current)
+        check_growth(usage, measure_rules(rules))
         change = self.build_change(request, current, rules)
         is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
         rule_set, held = current, HoldSummary() if is_damaged else None
@@ -221,6 +228,7 @@ class ChangePlanner(OverrideView):
             check_reason(proposal.rule.reason)
             members = nodes[proposal.rule.scope]
             if rule := validator.validate(proposal, members, is_new=proposal.rule in validator.proposed):
+                check_booleans(rule.key, rule.value, proposal.spelling, _iter_current_values(validator, rule, members))
                 rules.append(rule)
                 secret_keys |= validator.find_secret_keys(rule, members)
         return rules, secret_keys
@@ -311,6 +319,14 @@ def list_keys(targets: Iterable[Target]) -> set[str] | None:
 def list_edited_levels(node_data: Iterable[NodeData], rule_set: RuleSet) -> set[LevelPath]:
     """Return the levels at and above these nodes that have outside edits."""
     return {levels for data in node_data for levels, *_ in data.iter_outside_edits(rule_set)}
+
+
+def _iter_current_values(validator: Validator, rule: Rule, nodes: Iterable[NodeData]) -> Iterator[Json]:
+    """Yield what Hiera reads for a rule's key from each of the nodes' files, with and without the overrides."""
+    for data in nodes:
+        for document in (*data.values.values(), *data.compute_effective(data.rendered).values()):
+            if (value := get_value(document, rule.key)) is not ABSENT:
+                yield validator.interpolator.read(data.node, value)
 
 
 def _check_ids_are_unique(rules: Iterable[Rule]) -> None:

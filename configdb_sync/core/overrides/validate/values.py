@@ -1,13 +1,15 @@
 """Parse a new value, and check what needs no node. This module performs no I/O."""
 
 import re
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
+from configdb_sync.basics.common.jsonvalues import ABSENT, VALUE_OVERHEAD_BYTES, Json, JsonOrAbsent, dumps, iter_scalars
 from configdb_sync.basics.common.masking import contains_mask, is_secret_path
-from configdb_sync.basics.common.yaml_input import load_yaml, load_yaml_as_strings
+from configdb_sync.basics.common.yaml_input import QUOTING_HINT, InvalidYamlError, load_spelling, load_yaml
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.configdb.client import typed
+from configdb_sync.core.inventory.keys import iter_leaves
 from configdb_sync.core.overrides.options import service_options
 from configdb_sync.errors import SettingsError
 
@@ -16,6 +18,10 @@ _BOOLEANS = {"true": True, "false": False}
 _YAML_STARTS = ("[", "{", '"', "'")
 _MAX_REASON_LENGTH = 1000
 _MAX_DEPTH = 100
+"""The rules document adds more levels of nesting around a value, and must remain parsable."""
+_INDENT_BYTES = 4
+MAX_VALUE_BYTES = 1 << 20
+MAX_KEY_LENGTH = 4096
 
 
 class InvalidRuleError(SettingsError):
@@ -39,6 +45,11 @@ class Untyped:
 
     text: str = field(repr=False)
 
+    @property
+    def is_yaml(self) -> bool:
+        """Whether the text is parsed as YAML."""
+        return self.text.startswith(_YAML_STARTS)
+
     def parse(self) -> Json:
         """Convert the text to a value. Raises ``SettingsError`` if the text is empty or invalid.
 
@@ -47,20 +58,27 @@ class Untyped:
         """
         if not self.text:
             raise InvalidRuleError("the value is empty", hint="write KEY='\"\"' for an empty string")
-        if self.text.startswith(_YAML_STARTS):
+        if self.is_yaml:
             try:
-                return load_yaml(self.text)
-            except ValueError as error:
-                hint = "quote the value if it is a string"
+                value, _ = load_yaml(self.text), self.spelling
+            except InvalidYamlError as error:
+                hint = "quote the value if it is a string" if error.hint == QUOTING_HINT else error.hint
                 if self.text.startswith(("[", "{")) and not self.text.endswith(("]", "}")):
                     hint = f"a shell splits at spaces, so write KEY='[a, b]'; {hint}"
                 raise InvalidRuleError(f"the value is invalid: {error}", hint=hint) from None
+            return value
         return None if self.text == "null" else parse_scalar(self.text)
 
     @property
     def spelling(self) -> Json:
         """The same structure as ``parse`` returns, but with each scalar as the exact string that the user entered."""
-        return load_yaml_as_strings(self.text) if self.text.startswith(_YAML_STARTS) else self.text
+        return load_spelling(self.text) if self.is_yaml else self.text
+
+
+class YamlText(Untyped):
+    """An ``Untyped`` value that the user has declared to be YAML."""
+
+    is_yaml = True
 
 
 @dataclass(frozen=True)
@@ -84,22 +102,19 @@ def unwrap_value(key: KeyPath, wrapped_value: Secret | Untyped | JsonOrAbsent) -
         except InvalidRuleError as error:
             raise replace(error, message=f"{format_key(key)}: {error.message}") from None
         value = service_options.restore_spelling(key, value, spelling)
-    if value is not ABSENT:
-        check_value(key, value, sensitive=isinstance(wrapped_value, Secret))
+    check_value(key, None if value is ABSENT else value, sensitive=isinstance(wrapped_value, Secret))
     return value, spelling
 
 
-def check_value(key: KeyPath, value: Json, *, sensitive: bool = False) -> None:
-    """Raise ``SettingsError`` for a value that is not JSON, contains a masked placeholder, or is an empty secret."""
+def check_value(key: KeyPath, value: Json, *, sensitive: bool = False, max_bytes: int = MAX_VALUE_BYTES) -> None:
+    """Raise ``SettingsError`` for a value that is too large, is not JSON, is masked, or is an empty secret."""
+    check_size(key, value, max_bytes)
     key_text = format_key(key)
     try:
         typed.check_json(value)
     except ValueError as error:
         raise InvalidRuleError(f"the value of {key_text} is invalid: {error}", hint="use JSON types only") from None
     typed.check_storable_strings(value)
-    # The rules document adds more levels of nesting around the value, and must remain parsable.
-    if _measure_depth(value) > _MAX_DEPTH:
-        raise InvalidRuleError(f"the value of {key_text} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels")
     check_no_mask(key, value)
     if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
         raise InvalidRuleError(
@@ -116,10 +131,62 @@ def check_no_mask(key: KeyPath, value: JsonOrAbsent) -> None:
         )
 
 
-def _measure_depth(value: Json) -> int:
-    if not isinstance(value, (dict, list)):
-        return 0
-    return 1 + max(map(_measure_depth, value.values() if isinstance(value, dict) else value), default=0)
+def check_size(key: KeyPath, value: Json, max_bytes: int) -> None:
+    """Raise ``InvalidRuleError`` as soon as a value exceeds a limit, without visiting the rest of it."""
+    total_size = 0
+    for size, depth in iter_sizes(value, len(key)):
+        total_size += size
+        if depth - len(key) > _MAX_DEPTH:
+            raise InvalidRuleError(
+                f"the value of {format_key(key)} is nested too deeply", hint=f"use at most {_MAX_DEPTH} levels"
+            )
+        if total_size > max_bytes:
+            raise InvalidRuleError(
+                f"the value of {format_key(key)} is larger than {max_bytes >> 20} MiB",
+                hint="set only the nested keys that change, or copy the content to the nodes and set its path",
+            )
+    if any(len(".".join(map(str, path))) > MAX_KEY_LENGTH for path, _ in iter_leaves(value, key)):
+        raise InvalidRuleError(f"a key is longer than {MAX_KEY_LENGTH:,} characters", hint="use a shorter key")
+
+
+def iter_sizes(value: Json, depth: int) -> Iterator[tuple[int, int]]:
+    """Yield the size and depth of a value and of all that it contains. The sizes cover its text in a node's file."""
+    text_size, line_count = 0, 1
+    if isinstance(value, str):
+        text_size, line_count = len(dumps(value)), 1 + value.count("\n")
+    elif isinstance(value, int):
+        text_size = value.bit_length() // 3  # A digit holds more than 3 bits.
+    elif isinstance(value, dict):
+        text_size = sum(len(dumps(str(name))) for name in value)
+    size = VALUE_OVERHEAD_BYTES + text_size + line_count * depth * _INDENT_BYTES
+    yield size, depth + isinstance(value, dict | list)
+    if isinstance(value, dict | list):
+        for child in value.values() if isinstance(value, dict) else value:
+            yield from iter_sizes(child, depth + 1)
+
+
+def check_booleans(key: KeyPath, value: Json, spelling: Json, replaced_values: Iterable[Json]) -> None:
+    """Raise ``TypeMismatchError`` if YAML has read a word such as ``no`` as a boolean, and it replaces none.
+
+    Either guess could be wrong: a country code is text, but Puppet treats the string ``no`` as true.
+    """
+    texts = {path: text for path, text in iter_scalars(spelling, key) if isinstance(text, str)}
+    paths = [path for path in _find_booleans(key, value) if texts.get(path, "true").lower() not in _BOOLEANS]
+    known = {_omit_indexes(path) for old in (replaced_values if paths else ()) for path in _find_booleans(key, old)}
+    for path in paths:
+        if _omit_indexes(path) not in known:
+            raise TypeMismatchError(
+                f"the value of {format_key(path)} could be a boolean or a string",
+                hint="write true or false for a boolean, or put the word in quotes for a string",
+            )
+
+
+def _find_booleans(key: KeyPath, value: Json) -> list[KeyPath]:
+    return [path for path, leaf in iter_scalars(value, key) if isinstance(leaf, bool)]
+
+
+def _omit_indexes(path: KeyPath) -> KeyPath:
+    return tuple(segment for segment in path if not segment.isdigit())
 
 
 def check_reason(reason: object) -> None:
