@@ -292,16 +292,18 @@ def test_hiera_returns_what_was_meant_and_nothing_else_changes(
         cloud.path(2, source).write_text(yaml.safe_dump(document, sort_keys=False).replace("'<<':", "<<:"))
     cloud.sync()
     keys = [key for key in astute if "." not in key]
-    expected = look_up_with_hiera(cloud, keys, tmp_path)
+    expected, sent = look_up_with_hiera(cloud, keys, tmp_path), {}
 
     for index, (key, block) in enumerate(blocks.items()):
         front_end = FRONT_ENDS[index % len(FRONT_ENDS)]
         path, (_, writes) = generator.choice(list(iter_leaves(block, (key,))))
         path, (value, meant) = get_path_in_hiera(path), generator.choice(writes)
         refusal = front_ends.write(front_end, path, value, "globals" if key in hiding else "astute")
-        assert (refusal is None) == (meant is not None), (front_end, path, value, refusal)
+        sent[key] = front_end, path, value, astute[key], hiding.get(key)
+        assert (refusal is None) == (meant is not None), (refusal, sent[key])
         if refusal is None:
             expected[key] = [replace_value(result, path[1:], meant) for result in expected[key]]
     cloud.sync()
-    assert_same_json(look_up_with_hiera(cloud, keys, tmp_path), expected)
+    for key, results in look_up_with_hiera(cloud, keys, tmp_path).items():
+        assert json.dumps(results, sort_keys=True) == json.dumps(expected[key], sort_keys=True), sent.get(key)
     assert {state.state for status in cloud.env.overrides.list() for state in status.nodes.values()} == {"synced"}

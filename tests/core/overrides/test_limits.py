@@ -2,6 +2,7 @@
 
 import resource
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -9,8 +10,11 @@ import pytest
 
 from configdb_sync.api import REMOVE
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.jsonvalues import iter_scalars
 from configdb_sync.basics.common.yaml_input import InvalidYamlError, load_yaml
 from configdb_sync.basics.hiera.dumper import YamlStyle, dump_block
+from configdb_sync.core.overrides.model.history_entries import MAX_HISTORY, Change
+from configdb_sync.core.overrides.model.rule_set import NO_RULES
 from configdb_sync.core.overrides.parse import raw_documents
 from configdb_sync.core.overrides.validate import limits
 from configdb_sync.core.overrides.validate.values import (
@@ -21,6 +25,7 @@ from configdb_sync.core.overrides.validate.values import (
     iter_sizes,
 )
 from configdb_sync.errors import SettingsError
+from tests.core.overrides.builders import NOW, build_rule
 from tests.core.overrides.outputs import Outputs
 from tests.support import processes
 from tests.support.admin_endpoint import open_admin_endpoint
@@ -116,6 +121,12 @@ def test_rules_above_a_limit_can_shrink_but_not_grow(
     overrides.set("workers", 3, all_nodes=True)
     cloud.sync()
     assert cloud.read_key("workers") == [3, 3]
+
+
+def test_history_of_long_lists_stays_below_configdbs_limit_on_values() -> None:
+    change = Change(revision=1, action="set", author="a", time=NOW, added=(build_rule("a", [0] * 20_000),))
+    rule_set = replace(NO_RULES, history=(change,) * MAX_HISTORY, archived_revision=1).trim_history()
+    assert len(list(iter_scalars(rule_set.to_document()))) < 400_000
 
 
 def test_pinned_values_of_a_raw_block_count(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:

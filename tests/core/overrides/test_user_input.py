@@ -131,7 +131,7 @@ def test_word_in_a_values_document_must_replace_a_boolean(cloud: Cloud) -> None:
 
 
 def test_leading_zero_does_not_change_a_number_or_select_another_node(cloud: Cloud) -> None:
-    assert_refused(set_in_file(cloud, "count", "040"), "pass a number")
+    assert_refused(set_in_file(cloud, "count", "040"), "without leading zeros")
     assert_refused(apply(cloud, "- {key: count, value: 40, node: 010}"), "no node '010'")
     assert_accepted(apply(cloud, "- {key: count, value: 40, node: 10}"))
     assert [cloud.read_effective(node)["count"] for node in (8, 10)] == [5, 40]

@@ -21,6 +21,8 @@ MAX_HISTORY = 30
 MAX_HISTORY_BYTES = 4 << 20
 """Their total size, which keeps the document within the server's limits. The last change always stays."""
 
+_MIN_VALUE_BYTES = 12
+
 
 MAX_KEPT_CHANGES = 1000
 """The number of changes that are kept without their values. See the ``archive`` module.
@@ -146,7 +148,9 @@ class Change:
     @cached_property
     def size(self) -> int:
         """The approximate number of bytes that the entry takes in the rules document."""
-        return len(dumps(msgspec.to_builtins(self)))
+        text = dumps(msgspec.to_builtins(self))
+        # ConfigDB also limits the number of values in a document, which long lists of short items reach first.
+        return max(len(text), _MIN_VALUE_BYTES * text.count(","))
 
 
 @dataclass(frozen=True)

@@ -134,11 +134,9 @@ def unset_rules(current: RuleSet, scopes: Collection[Scope], keys: Collection[Ke
     for key in keys:
         if key not in existing_keys:
             overlapping_rules = format_names(str(rule) for rule in current.rules if is_overlapping(rule.key, key))
-            hint_prefix = (
-                f"there is {overlapping_rules}; "
-                if overlapping_rules
-                else suggest_names(format_key(key), map(format_key, existing_keys))
-            )
+            hint_prefix = f"there is {overlapping_rules}; " if overlapping_rules else ""
+            other_keys = (other for other in existing_keys if not is_overlapping(other, key))
+            hint_prefix += suggest_names(format_key(key), map(format_key, other_keys))
             if other_scopes := dict.fromkeys(
                 rule.scope for rule in current.rules if rule.key == key and not rule.scope.is_level
             ):

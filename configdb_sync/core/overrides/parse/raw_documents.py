@@ -26,10 +26,11 @@ from configdb_sync.core.inventory.nodes import Node, UnknownNodeError
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.raw_documents import RawDocument
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
-from configdb_sync.core.overrides.model.rules import Rule, Target
+from configdb_sync.core.overrides.model.rules import Rule, Scope, Target
 from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.render.rendering import find_base_block, get_block_value, get_blocks, render
 from configdb_sync.core.overrides.report.results import RawResult
+from configdb_sync.core.overrides.validate.keys import resolve_key
 from configdb_sync.core.overrides.validate.raw_blocks import select_replaced_rules
 from configdb_sync.core.overrides.validate.rules import Proposal
 from configdb_sync.core.overrides.validate.values import check_no_mask, check_reason
@@ -180,11 +181,14 @@ class RawDocuments:
         self, document: Document, address: DocumentAddress, key: KeyPath
     ) -> Iterator[tuple[KeyPath, Json]]:
         """Yield for each node the innermost parent of a key that the node has and the document lacks."""
+        interpolator = self.view.open_validator(self.rule_set).interpolator
         for data in self.view.read_nodes(self.find_nodes([address.levels]), key[:1]):
+            spelled_key = resolve_key(key, Scope("node", data.node.id), address.data_source, [data], interpolator)
             blocks = get_blocks(render(data, self.rule_set, self.view.now).effective, key[0])
             block = find_base_block(data, blocks, address.data_source, key[0])
             for path in (key[:depth] for depth in range(len(key) - 1, 0, -1)):
-                if isinstance(parent := get_block_value(block, path), dict | list) and not has_key(document, path):
+                parent = get_block_value(block, spelled_key[: len(path)])
+                if isinstance(parent, dict | list) and not has_key(document, path):
                     yield path, parent
                     break
 

@@ -1,16 +1,15 @@
 """Apply a change request in memory: validate it, update the holds, and preview its effect on the nodes."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial, reduce
 from itertools import chain
 from typing import NamedTuple
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.adoption import Adoption
 from configdb_sync.core.overrides.model.history_entries import Change
@@ -47,8 +46,8 @@ from configdb_sync.core.overrides.validate.rules import (
     check_proposal,
     check_services,
 )
-from configdb_sync.core.overrides.validate.validator import Validator, list_implied_names
-from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_booleans, check_reason
+from configdb_sync.core.overrides.validate.validator import list_implied_names
+from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_reason
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.readers.model import ReaderMap
 
@@ -228,7 +227,6 @@ class ChangePlanner(OverrideView):
             check_reason(proposal.rule.reason)
             members = nodes[proposal.rule.scope]
             if rule := validator.validate(proposal, members, is_new=proposal.rule in validator.proposed):
-                check_booleans(rule.key, rule.value, proposal.spelling, _iter_current_values(validator, rule, members))
                 rules.append(rule)
                 secret_keys |= validator.find_secret_keys(rule, members)
         return rules, secret_keys
@@ -319,14 +317,6 @@ def list_keys(targets: Iterable[Target]) -> set[str] | None:
 def list_edited_levels(node_data: Iterable[NodeData], rule_set: RuleSet) -> set[LevelPath]:
     """Return the levels at and above these nodes that have outside edits."""
     return {levels for data in node_data for levels, *_ in data.iter_outside_edits(rule_set)}
-
-
-def _iter_current_values(validator: Validator, rule: Rule, nodes: Iterable[NodeData]) -> Iterator[Json]:
-    """Yield what Hiera reads for a rule's key from each of the nodes' files, with and without the overrides."""
-    for data in nodes:
-        for document in (*data.values.values(), *data.compute_effective(data.rendered).values()):
-            if (value := get_value(document, rule.key)) is not ABSENT:
-                yield validator.interpolator.read(data.node, value)
 
 
 def _check_ids_are_unique(rules: Iterable[Rule]) -> None:

@@ -4,6 +4,7 @@ import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import product
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, dumps
@@ -44,17 +45,22 @@ def resolve_key(
 def _iter_spellings(key: KeyPath, source: str | None, data: NodeData, interpolator: Interpolator) -> Iterator[KeyPath]:
     """Yield each way in which a node's files spell a key, or nothing if they lack its top-level key."""
     blocks = get_blocks(data.values, key[0])
-    parents = list(blocks.values()) if source is None else [find_base_block(data, blocks, source, key[0])]
+    # A rule for one data source follows that file, and the others only where it lacks the name.
+    groups = [[] if source is None else [find_base_block(data, blocks, source, key[0])], list(blocks.values())]
     paths = {key[:1]} if blocks else set()
     for name in key[1:]:
-        mappings = [parent for parent in parents if isinstance(parent, dict)]
-        templates = {other for mapping in mappings for other in mapping if "%{" in other}
-        names = {other for other in templates if interpolator.read(data.node, other) == name}
-        if not names or any(name in mapping for mapping in mappings):
-            names.add(name)
+        groups = [[parent for parent in group if isinstance(parent, dict)] for group in groups]
+        matches = (_match_names(name, group, partial(interpolator.read, data.node)) for group in groups)
+        names = next(filter(None, matches), {name})
         paths = {(*path, other) for path in paths for other in names}
-        parents = [mapping[other] for mapping in mappings for other in names if other in mapping]
+        groups = [[mapping[other] for mapping in group for other in names if other in mapping] for group in groups]
     yield from paths
+
+
+def _match_names(name: str, mappings: Iterable[Document], read: Callable[[str], Json]) -> set[str]:
+    return {
+        other for mapping in mappings for other in mapping if other == name or ("%{" in other and read(other) == name)
+    }
 
 
 def resolve_rule(rule: Rule, spelling: Json, resolve: Callable[[KeyPath], KeyPath]) -> tuple[Rule, Json]:

@@ -113,4 +113,5 @@ def explain_type(key: KeyPath, type_name: str, value: Json, spelling: Json) -> s
             f"set a nested key, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"
             " for another type, use `change_type`"
         )
-    return f"pass {'true or false' if type_name == 'boolean' else f'a {type_name}'}, or use `change_type`"
+    advice = {"boolean": "true or false", "number": "a decimal number without leading zeros"}
+    return f"pass {advice.get(type_name, f'a {type_name}')}, or use `change_type`"

@@ -3,12 +3,12 @@
 After an accepted write and a sync, Hiera returns the value that the user meant, with the type that Puppet expects.
 """
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache, cached_property, partial
 
-from configdb_sync.basics.common.jsonvalues import Document, iter_scalars
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, iter_scalars
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.core.inventory.keys import get_value, is_prefix
@@ -32,7 +32,7 @@ from configdb_sync.core.overrides.validate.rules import (
     find_parent_rules,
     validate_and_convert_value,
 )
-from configdb_sync.core.overrides.validate.values import UnknownKeyError
+from configdb_sync.core.overrides.validate.values import UnknownKeyError, check_booleans
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.fuel.nodes.option_facts import OptionInspection
 
@@ -121,6 +121,7 @@ class Validator:
             )
         elif is_new:
             rule = self._validate_value(proposal, nodes)
+        check_booleans(rule.key, rule.value, proposal.spelling, self._iter_current_values(rule, nodes))
         is_sensitive = rule.sensitive or rule.key in self.find_secret_keys(rule, nodes)
         stored = secrets.omit_consent(rule)
         if stored is None:
@@ -135,6 +136,13 @@ class Validator:
         documents = [document for data in nodes for document in data.values.values()]
         rule_keys = {rule.key, *(leaf.key for leaf in rule.own_leaves)}
         return {key for key in rule_keys if key in self.secret_options or is_secret_key(key, documents)}
+
+    def _iter_current_values(self, rule: Rule, nodes: Sequence[NodeData]) -> Iterator[Json]:
+        """Yield what Hiera reads for a rule's key from each of the nodes' files, with and without the overrides."""
+        for data in nodes:
+            for document in (*data.values.values(), *data.compute_effective(data.rendered).values()):
+                if (value := get_value(document, rule.key)) is not ABSENT:
+                    yield self.interpolator.read(data.node, value)
 
     def _is_secret(self, rule: Rule, nodes: Sequence[NodeData], key: KeyPath) -> bool:
         documents = (document for data in nodes for document in data.values.values())
