@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from difflib import SequenceMatcher
-from itertools import count, islice, zip_longest
+from itertools import count, islice, takewhile, zip_longest
 from operator import eq
 from typing import Any
 
@@ -40,7 +40,7 @@ from configdb_sync.basics.hiera.events import (
     iter_events,
     resolve_scalar_event,
 )
-from configdb_sync.basics.hiera.file_text import UnsupportedLayoutError, find_last_line_end
+from configdb_sync.basics.hiera.file_text import UnsupportedLayoutError, find_last_line_end, split_line_end
 from configdb_sync.basics.hiera.scalars import MERGE, RubyScalar, ScalarError
 from configdb_sync.basics.hiera.type_marks import to_json
 
@@ -94,29 +94,43 @@ class _Layout:
         body = "".join(child.lead + child.text for child in children)
         return self.head + (body.lstrip(" \r\n") if self.is_compact else body)
 
+    def split_lines(self, line_end: str) -> tuple[_Layout, list[_Entry]]:
+        """Move the first newline of each ``lead`` to the text before it, so that a line keeps its LF or CRLF.
+
+        Returns the layout with the new head, and the children. The last child ends with ``line_end``.
+        """
+        ends, leads = zip(*(split_line_end(child.lead) for child in self.children), strict=True)
+        children = zip(self.children, leads, [*ends[1:], line_end], strict=True)
+        layout = self if self.is_compact else replace(self, head=self.head + ends[0])
+        return layout, [_Entry(child.text + end, lead, child.key) for child, lead, end in children]
+
 
 def edit_entry(text: str, old: Value, new: Value, style: YamlStyle) -> str:
     """Return the text of an entry with its value changed from ``old`` to ``new``.
 
-    New keys follow the existing keys. A removed key or item takes the comment lines above it along.
+    New keys follow the existing keys. A removed key or item takes the comment lines above it along. The text and the
+    result include their final newline, and new lines end with the same characters.
 
-    >>> edit_entry("user:   'nova'  # since 9.0", "nova", "admin", YamlStyle())
-    "user:   'admin'  # since 9.0"
+    >>> edit_entry("user:   'nova'  # since 9.0\\n", "nova", "admin", YamlStyle())
+    "user:   'admin'  # since 9.0\\n"
 
     Raises:
         UnsupportedLayoutError: The text does not start with a dash, or with a key and a colon.
     """
     if is_json_equal(old, new):
         return text
-    layout = _split_entry(text, style)
+    style = replace(style, newline="\r\n" if text.endswith("\r\n") else "\n")
+    layout = _split_entry(text.removesuffix(style.newline), style)
     try:
         if new and isinstance(new, dict) and isinstance(old, dict) and layout.has_children(MAPPING):
-            return layout.render(_edit_keys(layout.children, old, new, style))
+            lines, children = layout.split_lines(style.newline)
+            return lines.render(_edit_keys(children, old, new, style))
         if new and isinstance(new, list) and isinstance(old, list) and layout.has_children(SEQUENCE):
-            return layout.render(_edit_items(layout.children, old, new, style))
+            lines, children = layout.split_lines(style.newline)
+            return lines.render(_edit_items(children, old, new, style))
     except UnsupportedLayoutError:
         pass  # A child cannot be edited, so this entry has the smallest value that can be replaced.
-    return _replace_value(layout, new, style)
+    return _replace_value(layout, new, style) + style.newline
 
 
 def _edit_keys(children: Sequence[_Entry], old: Value, new: Value, style: YamlStyle) -> list[_Entry]:
@@ -132,7 +146,7 @@ def _edit_keys(children: Sequence[_Entry], old: Value, new: Value, style: YamlSt
             edited.append(child)
     column = _measure_indent(children[0].text)
     return edited + [
-        _Entry(dump_block(key, value, style, column), style.newline)
+        _Entry(dump_block(key, value, style, column) + style.newline)
         for key, value in new.items()
         if key not in last_children and not is_json_equal(old.get(key, ABSENT), value)
     ]
@@ -142,11 +156,11 @@ def _edit_items(children: Sequence[_Entry], old: Value, new: Value, style: YamlS
     if len(children) != len(old):
         raise UnsupportedLayoutError  # A later merge key hides this list.
     column = _measure_indent(children[0].text)
-    quote = _get_quote(_split_entry(children[-1].text, style).event)
+    quote = _get_quote(_split_entry(children[-1].text.rstrip("\r\n"), style).event)
     edited = []
     for old_index, item in zip(_match_items(old, new), new, strict=True):
         if old_index is None:
-            edited.append(_Entry(dump_item(item, style, column, quote), style.newline))
+            edited.append(_Entry(dump_item(item, style, column, quote) + style.newline))
         else:
             child = children[old_index]
             edited.append(replace(child, text=edit_entry(child.text, old[old_index], item, style)))
@@ -156,13 +170,16 @@ def _edit_items(children: Sequence[_Entry], old: Value, new: Value, style: YamlS
 def _match_items(old: list[Value], new: list[Value]) -> list[int | None]:
     """Return, for each new item, the index of the old item that it keeps or replaces. None means an insertion."""
     old_texts, new_texts = ([dumps_canonical(to_json(item)[0]) for item in items] for items in (old, new))
+    # The matcher starts with the longest run of equal items, which can misalign a list that begins with them.
+    start = sum(takewhile(bool, map(eq, old_texts, new_texts, strict=False)))
+    old_texts, new_texts = old_texts[start:], new_texts[start:]
     matcher = SequenceMatcher(None, old_texts, new_texts)
     ranges = [opcode[1:] for opcode in matcher.get_opcodes()]
     # If items repeat, the matcher can report a move where an item has only changed.
     if sum(map(eq, old_texts, new_texts, strict=False)) >= sum(match.size for match in matcher.get_matching_blocks()):
-        ranges = [(0, len(old), 0, len(new))]
-    return [
-        old_index
+        ranges = [(0, len(old_texts), 0, len(new_texts))]
+    return [*range(start)] + [
+        None if old_index is None else start + old_index
         for old_start, old_end, new_start, new_end in ranges
         for old_index, new_index in zip_longest(range(old_start, old_end), range(new_start, new_end))
         if new_index is not None

@@ -4,6 +4,7 @@ The key boundaries and the indentation are determined from the text positions th
 """
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
@@ -82,6 +83,15 @@ class FileText:
             sections[index] = replace(sections[index], text=text)
         return replace(self, sections=tuple(sections))
 
+    def edit_section(self, index: int, edit: Callable[[str], str]) -> FileText:
+        """Return a copy with a section edited. ``edit`` receives and returns its lines with the final newline."""
+        section = self.sections[index]
+        line_end, rest = split_line_end(section.gap)
+        lines = edit(section.text + (line_end or self.style.newline))
+        text = lines.removesuffix("\n").removesuffix("\r")
+        edited = KeyText(section.key, text, lines[len(text) :] + rest if line_end else "")
+        return replace(self, sections=(*self.sections[:index], edited, *self.sections[index + 1 :]))
+
     def append_section(self, key: str, text: str) -> FileText:
         """Return a copy with a key appended.
 
@@ -104,6 +114,12 @@ class FileText:
             preceding_gap = preceding_gap.removesuffix("\n").removesuffix("\r")
         preceding_text = replace(self, sections=self.sections[:index])
         return _replace_last_gap_and_append(preceding_text, preceding_gap, *self.sections[index + 1 :])
+
+
+def split_line_end(text: str) -> tuple[str, str]:
+    """Split a text after the newline that it starts with."""
+    end, newline, rest = text.partition("\n")
+    return end + newline, rest
 
 
 def _replace_last_gap_and_append(file_text: FileText, last_gap: str, *new_sections: KeyText) -> FileText:

@@ -21,8 +21,10 @@ original, then in the current file, and finally in the ``marks`` argument.
 """
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
+from itertools import starmap
 
 from configdb_sync.basics.common.blocks import cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
@@ -50,16 +52,18 @@ class OriginalText:
         text: The original text, or "" if the key did not exist.
         replacement_digests: The hexadecimal SHA-256 digests of the text that replaced the original. Normally there is
             one digest. While it is unknown whether the latest write reached the node, the digest from the previous
-            write is also listed.
+            write is also listed. If the file repeats the key, the digest of each of the node's own definitions is
+            listed too, with its position (``_label_definition``), because it can have the same text as a replacement.
     """
 
     text: str = field(repr=False)
     replacement_digests: tuple[str, ...]
 
     @classmethod
-    def from_replacement(cls, text: str, replacement: str) -> OriginalText:
+    def from_replacement(cls, text: str, replacement: str, earlier_definitions: Iterable[str] = ()) -> OriginalText:
         """Record that ``text`` is being replaced by ``replacement``."""
-        return cls(text, (_hash_text(replacement),))
+        labels = starmap(_label_definition, enumerate(earlier_definitions))
+        return cls(text, tuple(map(_hash_text, [replacement, *labels])))
 
     def is_replaced_by(self, text: str) -> bool:
         """Return whether ``text`` is one of the recorded replacements."""
@@ -79,6 +83,24 @@ def merge_original_texts(
         for key in earlier.keys() & later
     }
     return {**earlier, **later, **combined}
+
+
+def drop_outdated_texts(
+    original_texts: Mapping[str, OriginalText], values: Mapping[str, Json], base_values: Mapping[str, Json]
+) -> dict[str, OriginalText]:
+    """Return the saved texts that still apply to a file that was generated again, and now has ``values``.
+
+    A key that has its base value is the node's own, even if its text is the same as an earlier replacement.
+    """
+    return {
+        key: saved
+        for key, saved in original_texts.items()
+        if key not in values or not is_json_equal(values[key], base_values.get(key, ABSENT))
+    }
+
+
+def _label_definition(position: int, text: str) -> str:
+    return f"{position}\0{text}"  # YAML cannot contain NUL, so a label never equals a replacement.
 
 
 @cache_large_blocks
@@ -197,9 +219,13 @@ def _restore_repeated_keys(file_text: FileText, original_texts: Mapping[str, Ori
         indexes = file_text.find_section_indexes(key)
         if len(indexes) < 2:
             continue
-        index = next(
-            (index for index in reversed(indexes) if saved.is_replaced_by(file_text.sections[index].text)), None
-        )
+        replaced_indexes = [
+            index
+            for position, index in enumerate(indexes)
+            if saved.is_replaced_by(text := file_text.sections[index].text)
+            and not saved.is_replaced_by(_label_definition(position, text))
+        ]
+        index = max(replaced_indexes, default=None)
         if index is not None and index != indexes[-1]:
             file_text = (
                 file_text.replace_sections({index: saved.text}) if saved.text else file_text.remove_section(index)
@@ -267,14 +293,14 @@ class _KeyRenderer:
         """Return the lines of a top-level key, without the final newline."""
         return _render_block(key, self.target[key], self.get_marks(key), style, column)
 
-    def edit(self, key: str, text: str, document: HieraDocument, file_text: FileText) -> str:
+    def edit(self, key: str, document: HieraDocument, file_text: FileText, text: str) -> str:
         """Return ``text``, which defines a top-level key in ``document``, with the differing values replaced."""
         old = [document.values[key], document.get_type_marks().get(key, {}).get("value")]
         new = [self.target[key], self.get_marks(key).get("value")]
         try:
             return _edit_block(text, old, new, file_text.style)
         except UnsupportedLayoutError:
-            return self.render(key, file_text.style, file_text.key_column)
+            return self.render(key, file_text.style, file_text.key_column) + text[len(text.rstrip("\r\n")) :]
 
     def list_differing_keys(self, document: HieraDocument) -> list[str]:
         """Return the top-level keys whose values or Ruby types differ between a document and the target."""
@@ -364,9 +390,9 @@ def _write_keys(
                 file_text = file_text.remove_section(index)
             continue
         if indexes and should_edit:
-            text = renderer.edit(key, file_text.sections[indexes[-1]].text, document, file_text)
-        else:
-            text = renderer.render(key, file_text.style, file_text.key_column)
+            file_text = file_text.edit_section(indexes[-1], partial(renderer.edit, key, document, file_text))
+            continue
+        text = renderer.render(key, file_text.style, file_text.key_column)
         file_text = file_text.replace_sections({indexes[-1]: text}) if indexes else file_text.append_section(key, text)
     return file_text
 
@@ -389,9 +415,11 @@ def _build_rewrite(raw: bytes, file_text: FileText, original_file: FileText) -> 
     # The text of a key named "" would be mistaken for the entire file.
     if ENTIRE_FILE in replaced_texts or _render_with_restored_keys(file_text, replaced_texts) != original_text:
         return _build_entire_rewrite(raw, original_text)
-    return Rewrite(
-        raw, {key: OriginalText.from_replacement(text, new_texts[key]) for key, text in replaced_texts.items()}
-    )
+    original_texts = {}
+    for key, text in replaced_texts.items():
+        *earlier_definitions, replacement = (section.text for section in file_text.sections if section.key == key)
+        original_texts[key] = OriginalText.from_replacement(text, replacement, earlier_definitions)
+    return Rewrite(raw, original_texts)
 
 
 def _build_entire_rewrite(raw: bytes, original_text: str) -> Rewrite:

@@ -5,6 +5,8 @@ import json
 import random
 import subprocess
 from collections.abc import Iterator
+from functools import reduce
+from operator import getitem
 from typing import Any
 
 import pytest
@@ -17,7 +19,12 @@ from configdb_sync.basics.hiera.dumper import dump_leaf
 from configdb_sync.basics.hiera.writer import OriginalText, Rewrite, render_new_file, rewrite_document
 from configdb_sync.errors import DocumentError
 from tests.basics.hiera.ruby_oracle import RubyOracle, encode_document, encode_ruby_value, read_or_error
-from tests.basics.hiera.yaml_generation import generate_plain_scalar, generate_string, generate_yaml_document
+from tests.basics.hiera.yaml_generation import (
+    generate_plain_scalar,
+    generate_string,
+    generate_yaml_document,
+    mix_line_ends,
+)
 from tests.support.tools import require_tool
 
 READER = HieraReader()
@@ -219,7 +226,7 @@ def change_randomly(rng: random.Random, values: dict[str, Any]) -> tuple[str, tu
 def list_other_lines(raw: bytes, path: tuple[Any, ...] = ()) -> list[str]:
     """Return a file's lines without those of the value at ``path``, which PyYAML locates."""
     # A dash moves to the next line if the first key of its item is removed.
-    lines = raw.decode().replace("- ", "  ").replace("-\n", "  \n").split("\n")
+    lines = raw.decode().replace("- ", "  ").replace("-\n", "  \n").replace("-\r", "  \r").split("\n")
     if not path:
         return lines
     node: Any = yaml.compose(raw, yaml.CSafeLoader)
@@ -233,6 +240,16 @@ def list_other_lines(raw: bytes, path: tuple[Any, ...] = ()) -> list[str]:
     return lines[: first.start_mark.line] + lines[node.end_mark.line + bool(node.end_mark.column) :]
 
 
+def list_equivalent_paths(values: Any, path: tuple[Any, ...]) -> list[tuple[Any, ...]]:
+    """Return the paths whose removal has the same result as that of ``path``. A list can have equal neighbors."""
+    *parents, key = path
+    items = reduce(getitem, parents, values)
+    if not isinstance(items, list):
+        return [path]
+    remainders = [items[:index] + items[index + 1 :] for index in range(len(items))]
+    return [(*parents, index) for index, rest in enumerate(remainders) if is_json_equal(rest, remainders[key])]
+
+
 def dump_documents(documents: list[dict[str, Any]], library: str) -> list[str]:
     if library == "pyyaml":
         return [yaml.safe_dump(document) for document in documents]
@@ -243,17 +260,21 @@ def dump_documents(documents: list[dict[str, Any]], library: str) -> list[str]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("library", ["psych", "pyyaml"])
+@pytest.mark.parametrize("has_mixed_line_ends", [False, True])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_diff_shows_only_the_changed_value(ruby: RubyOracle, library: str, seed: int) -> None:
+def test_diff_shows_only_the_changed_value(
+    ruby: RubyOracle, library: str, seed: int, *, has_mixed_line_ends: bool
+) -> None:
     rng = random.Random(seed)
     documents = [{key: generate_value(rng, 3) for key in "ab"} for _ in range(200)]
     for values, text in zip(documents, dump_documents(documents, library), strict=True):
-        raw, target = text.encode(), copy.deepcopy(values)
+        raw, target = (mix_line_ends(rng, text) if has_mixed_line_ends else text).encode(), copy.deepcopy(values)
         action, path = change_randomly(rng, target)
         rewrite = rewrite_document(READER.read(raw), target)
         assert ruby.read_one(rewrite.raw) == encode_ruby_value(target), text
-        old_lines = list_other_lines(raw, () if action == "add" else path)
-        assert list_other_lines(rewrite.raw, () if action == "remove" else path) == old_lines, (text, action, path)
+        old_paths = list_equivalent_paths(values, path) if action == "remove" else [() if action == "add" else path]
+        new_lines = list_other_lines(rewrite.raw, () if action == "remove" else path)
+        assert new_lines in [list_other_lines(raw, old_path) for old_path in old_paths], (text, action, path)
         rewrite_to(rewrite.raw, raw, rewrite)
 
 

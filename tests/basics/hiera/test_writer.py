@@ -16,6 +16,7 @@ from configdb_sync.basics.hiera.writer import (
     ENTIRE_FILE,
     OriginalText,
     Rewrite,
+    drop_outdated_texts,
     merge_original_texts,
     render_new_file,
     rewrite_document,
@@ -352,6 +353,47 @@ def test_write_depth_limit_matches_read_limit() -> None:
         render_new_file({"a": [nested_list]})
 
 
+@pytest.mark.parametrize(
+    ("raw", "value", "expected"),
+    [
+        (b"a:\n  b: 1\nz: 0\r\n", {"b": 1, "c": 2}, b"a:\n  b: 1\n  c: 2\nz: 0\r\n"),
+        (b"a:\n  b: 1\n  c: 2\r\nz: 0\n", {"b": 1}, b"a:\n  b: 1\nz: 0\n"),
+        (b"a:\n  b: 1\r\n  c: 2\n  d: 3\nz: 0\n", {"b": 1, "d": 3}, b"a:\n  b: 1\r\n  d: 3\nz: 0\n"),
+        (b"a:\n- 1\n- 3\r\nz: 0\n", [0, 1, 2, 3], b"a:\n- 0\r\n- 1\n- 2\r\n- 3\r\nz: 0\n"),
+        (b"a:\n- ~\n- ~\n- ~\nz: 0\n", [None, 1, None, None], b"a:\n- ~\n- 1\n- ~\n- ~\nz: 0\n"),
+    ],
+)
+def test_untouched_lines_keep_their_line_ends(raw: bytes, value: Any, expected: bytes) -> None:
+    reader = HieraReader()
+    base_values = reader.read(raw).values
+    rewrite = rewrite_document(reader.read(raw), {"a": value, "z": 0})
+    assert rewrite.raw == expected
+    assert rewrite_document(reader.read(rewrite.raw), base_values, rewrite.original_texts).raw == raw
+    edited = reader.read(rewrite.raw + b"# note\n")
+    restored = rewrite_document(edited, base_values, rewrite.original_texts, base_values=base_values).raw
+    assert restored.splitlines() == [*raw.splitlines(), b"# note"]
+    assert set(raw.splitlines(keepends=True)) & set(expected.splitlines(keepends=True)) <= set(
+        restored.splitlines(keepends=True)
+    )
+
+
+def test_earlier_definition_is_not_mistaken_for_a_lost_write() -> None:
+    document = HieraReader().read(b"b: 1\nb: 2\n")
+    lost = rewrite_document(document, {"b": 1})
+    assert rewrite_document(document, {"b": 2}, lost.original_texts).raw == document.raw
+    appended = document.reader.read(lost.raw + b"b: 2\n")
+    assert rewrite_document(appended, {"b": 2}, lost.original_texts).raw == b"b: 1\nb: 2\nb: 2\n"
+
+
+def test_generated_file_is_not_mistaken_for_an_earlier_write() -> None:
+    reader = HieraReader()
+    rewrite = rewrite_document(reader.read(b"a: 1\n"), {"a": 1, "b": 2})
+    generated = reader.read(b"b: 2\na: 1\n")
+    texts = drop_outdated_texts(rewrite.original_texts, generated.values, generated.values)
+    assert rewrite_document(generated, {"a": 3, "b": 2}, texts).raw == b"b: 2\na: 3\n"
+    assert drop_outdated_texts(rewrite.original_texts, generated.values, {"a": 1}) == rewrite.original_texts
+
+
 def _assert_random_history_is_revertible(seed: int, steps: int) -> None:
     """Randomly add and remove overrides, edit the file as the node, and lose writes. Then revert to the original."""
     rng = random.Random(seed)
@@ -363,12 +405,13 @@ def _assert_random_history_is_revertible(seed: int, steps: int) -> None:
         action = rng.random()
         if action < 0.5:
             key = rng.choice([*reader.read(node_raw).values, "new", "other", "a"])
-            # After a lost write, an earlier duplicate of a key would look like our line if it had the same value.
-            overrides[key] = rng.choice((41, "ours", {"y": [1]}, None, ["p"]))
+            overrides[key] = rng.choice((1, "x", {"y": [1]}, None, ["p"]))
         elif action < 0.8 and overrides:
             del overrides[rng.choice(list(overrides))]
         elif action < 0.87:
-            node_raw = raw = _generate_valid_file(rng, reader, original_texts)
+            node_raw = raw = _generate_valid_file(rng, reader)
+            values = reader.read(raw).values
+            original_texts = drop_outdated_texts(original_texts, values, values)
         else:
             node_raw, raw = _edit_as_node(rng, reader, node_raw, raw, original_texts)
         target = {**reader.read(node_raw).values, **overrides}
@@ -385,22 +428,10 @@ def _assert_random_history_is_revertible(seed: int, steps: int) -> None:
     assert reverted.raw == node_raw, (seed, node_raw)
 
 
-def _generate_valid_file(
-    rng: random.Random, reader: HieraReader, original_texts: Mapping[str, OriginalText] | None = None
-) -> bytes:
-    """Generate a valid file in which no key could be mistaken for one of our earlier replacements."""
+def _generate_valid_file(rng: random.Random, reader: HieraReader) -> bytes:
     while True:
         raw = generate_yaml_document(rng).encode()
-        document = read_or_error(reader, raw)
-        if isinstance(document, DocumentError):
-            continue
-        file_text = reader.parse_file_text(raw)
-        texts_by_key = {section.key: section.text for section in file_text.sections} if file_text is not None else {}
-        if not any(
-            original.is_replaced_by(texts_by_key[key])
-            for key, original in (original_texts or {}).items()
-            if key in texts_by_key
-        ):
+        if not isinstance(read_or_error(reader, raw), DocumentError):
             return raw
 
 
@@ -433,12 +464,9 @@ def _edit_as_node(
 
 
 def _list_editable_section_indexes(file_text: FileText, original_texts: Mapping[str, OriginalText]) -> list[int]:
-    """Return the indexes of the sections that we have not replaced, that are unique, and that use no anchors."""
+    """Return the indexes of the sections that we have not replaced."""
     return [
-        index
-        for index, section in enumerate(file_text.sections)
-        if section.key not in original_texts and section.key and len(file_text.find_section_indexes(section.key)) == 1
-        if "&" not in section.text and "*" not in section.text
+        index for index, section in enumerate(file_text.sections) if section.key not in original_texts and section.key
     ]
 
 
@@ -495,7 +523,7 @@ def _append_random_key(
 
 @pytest.mark.slow
 def test_random_file_history_reverts_to_the_original() -> None:
-    for seed in (*range(100), 3640):  # 3640 is kept as a regression case.
+    for seed in (*range(100), 3640, 21562):  # The last two once failed.
         _assert_random_history_is_revertible(seed, 12)
 
 

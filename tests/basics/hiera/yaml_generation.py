@@ -1,6 +1,7 @@
 """Seeded generators of edge-case scalars, JSON values, and valid or corrupted YAML documents."""
 
 import random
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -243,7 +244,12 @@ def generate_yaml_document(parent_rng: random.Random) -> str:
         text = text.replace("\n", "\r\n")
     for _ in range(rng.choice((0, 0, 0, 0, 1, 2))):
         text = _corrupt(rng, text)
-    return text
+    return mix_line_ends(rng, text) if rng.random() < 0.1 else text
+
+
+def mix_line_ends(rng: random.Random, text: str) -> str:
+    """End each line with LF or CRLF at random."""
+    return re.sub(r"\r?\n", lambda _: rng.choice(("\n", "\r\n")), text)
 
 
 def _generate_header_lines(rng: _DocumentRandom) -> list[str]:

@@ -12,6 +12,7 @@ from configdb_sync.basics.hiera.marker import replace_marker
 from configdb_sync.basics.hiera.writer import (
     OriginalText,
     Rewrite,
+    drop_outdated_texts,
     merge_original_texts,
     render_new_file,
     rewrite_document,
@@ -123,6 +124,8 @@ def _render_file(decision: Decision, inherited_marks: Mapping[str, Json]) -> Rew
             # The marker shows that the file was at most edited since the last write, and not generated again.
             base_values = decision.node_values.values_in_file
             document = document.reader.read(replace_marker(document.raw, None))
+        else:
+            original_texts = drop_outdated_texts(original_texts, document.values, decision.node_values.values_in_file)
         rewrite = rewrite_document(document, decision.target, original_texts, {**marks, **inherited_marks}, base_values)
     else:
         return None
