@@ -27,6 +27,7 @@ class HierarchyGap:
         unread_file: A file path. It is set if Hiera reads the file, but the file's values are unknown.
         data_source: A data source name. It is set if the data source's values are known, but it is uncertain whether
             Hiera reads them.
+        hides_all: Whether Hiera may read none of the data sources, so that their order is only an assumption.
     """
 
     description: str
@@ -34,6 +35,7 @@ class HierarchyGap:
     keys: Collection[str] | None = field(default=None, repr=False)
     unread_file: str | None = None
     data_source: str | None = None
+    hides_all: bool = False
 
     def may_affect(self, search_depths: Mapping[str, int]) -> bool:
         """Return whether this unevaluated part of the hierarchy could change the result of a lookup.

@@ -11,7 +11,8 @@ import msgspec
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.hiera.data_sources import SUFFIX
 from configdb_sync.basics.hiera.documents import HieraReader
-from configdb_sync.basics.hiera.lookup import MergeStrategy, split_template
+from configdb_sync.basics.hiera.gaps import HierarchyGap
+from configdb_sync.basics.hiera.lookup import HieraVersion, MergeStrategy, split_template
 from configdb_sync.errors import DocumentError
 
 HIERA_DATADIR = "/etc/hiera"
@@ -21,6 +22,11 @@ _FUNCTIONS = ("yaml_data", "configdb::data")
 _LOCATION_KEYS = ("path", "paths", "uri", "uris")
 _CUSTOM_BACKEND_KEYS = ("lookup_key", "data_dig", "hiera3_backend")
 _INVALID_PATH = re.compile(r"^/|//|/$|^$")
+_RELEASE = re.compile(r".*-(?P<major>[0-9]{1,2})\.[0-9.]+")
+_VERSIONS_BY_RELEASE = dict.fromkeys(range(6, 10), HieraVersion.V1) | dict.fromkeys((10, 11), HieraVersion.V2)
+"""The nodes of Fuel 6 to 9 run Ubuntu 14.04 or older with Hiera 1.3, and later nodes run 16.04 with Hiera 2.0."""
+_REJECTED = "the whole file is ignored"
+_NO_DATADIR = "no datadir is set"
 
 
 class HieraLevel(NamedTuple):
@@ -99,16 +105,30 @@ class Hierarchy(msgspec.Struct, frozen=True, omit_defaults=True):
     unread_files: tuple[UnreadFile, ...] = ()
     option_types: tuple[str, ...] = ()
 
-    def resolve(self, scope: Mapping[str, Json]) -> list[HieraLevel]:
+    def resolve(self, scope: Mapping[str, Json], version: HieraVersion = HieraVersion.V5) -> list[HieraLevel]:
         """Interpolate the levels with a node's variables."""
-        return [HieraLevel(level, tuple(split_template(level, scope))) for level in self.levels]
+        return [HieraLevel(level, tuple(split_template(level, scope, version))) for level in self.levels]
+
+    def detect_hiera_version(self, deployment_data: Mapping[str, Json]) -> HieraVersion:
+        """Return the Hiera version of a node, given its release in ``openstack_version``, such as ``mitaka-9.0``."""
+        if self.version == 5:
+            return HieraVersion.V5
+        release = _RELEASE.fullmatch(str(deployment_data.get("openstack_version"))[:100])
+        return _VERSIONS_BY_RELEASE.get(int(release["major"]) if release else 0, HieraVersion.UNKNOWN)
+
+    def list_gaps(self) -> list[HierarchyGap]:
+        """Return a gap for each of the ``notes``."""
+        return [
+            HierarchyGap(f"hiera.yaml: {note}", hides_all=note.startswith((_REJECTED, _NO_DATADIR)))
+            for note in self.notes
+        ]
 
     def with_rejection(self, error: DocumentError) -> Hierarchy:
         """Return a copy of this hierarchy with a note that the node's ``hiera.yaml`` is ignored due to ``error``.
 
         Callers use the copy as a fallback when they cannot parse the node's ``hiera.yaml``.
         """
-        return msgspec.structs.replace(self, notes=(f"the whole file is ignored: {error.message}",))
+        return msgspec.structs.replace(self, notes=(f"{_REJECTED}: {error.message}",))
 
 
 UNKNOWN_HIERARCHY = Hierarchy(())
@@ -141,7 +161,7 @@ def parse(raw: bytes) -> Hierarchy:
         raise DocumentError("invalid hiera.yaml: 'hierarchy' must be a list")
     hierarchy = _parse_version5(config, levels) if config.get("version") == 5 else _parse_version3(config, levels)
     if not hierarchy.levels:
-        raise DocumentError(f"the hierarchy reads no files in {HIERA_DATADIR}")
+        raise DocumentError("; ".join([f"the hierarchy reads no files in {HIERA_DATADIR}", *hierarchy.notes[:1]]))
     return hierarchy
 
 
@@ -183,7 +203,7 @@ def _check_datadir(yaml_settings: Json) -> list[str]:
     if isinstance(yaml_settings, dict):
         directory = yaml_settings.get(":datadir", yaml_settings.get("datadir"))
     if not isinstance(directory, str):
-        return [f"no datadir is set, so {HIERA_DATADIR} is assumed instead of Hiera's default"]
+        return [f"{_NO_DATADIR}, so {HIERA_DATADIR} is assumed instead of Hiera's default"]
     if directory.rstrip("/") != HIERA_DATADIR:
         raise DocumentError(f"the hierarchy reads files in {directory} instead of {HIERA_DATADIR}")
     return []
@@ -225,9 +245,8 @@ def _parse_version5(config: Mapping[str, Json], levels: list[Json]) -> Hierarchy
         elif data_function == "yaml_data" and (
             not isinstance(directory, str) or directory.rstrip("/") != HIERA_DATADIR
         ):
-            notes.append(
-                f"the entry {name!r} is ignored because it reads files in {directory} instead of {HIERA_DATADIR}"
-            )
+            # A relative directory depends on the path by which Puppet opens hiera.yaml, which is often a link.
+            notes.append(f"the entry {name!r} is ignored because its datadir is not the absolute path {HIERA_DATADIR}")
         else:
             paths += locations
     return Hierarchy(tuple(paths), tuple(notes), version=5, hash_merge=MergeStrategy.HASH)

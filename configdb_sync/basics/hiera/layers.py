@@ -15,7 +15,7 @@ from configdb_sync.basics.hiera.data_sources import SUFFIX, DataSource, NodeMap,
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.hierarchy import HIERA_DATADIR, UNKNOWN_HIERARCHY, HieraLevel, Hierarchy, UnreadFile
 from configdb_sync.basics.hiera.layouts import Layout, NodeFacts, detect_layout, extract_facts
-from configdb_sync.basics.hiera.lookup import Layer
+from configdb_sync.basics.hiera.lookup import HieraVersion, Layer
 
 BASE_SOURCES = tuple(dict.fromkeys(name.removesuffix(SUFFIX) for layout in Layout for name in layout.base_files))
 _CALLER_VARIABLES = {
@@ -64,6 +64,7 @@ class SourceOrder:
     data_sources: tuple[str, ...]
     gaps: tuple[HierarchyGap, ...]
     unresolved_levels: tuple[str, ...]
+    hiera_version: HieraVersion
 
 
 @dataclass(frozen=True)
@@ -186,16 +187,17 @@ class LayerBuilder:
 
         hierarchy = self.hierarchy or node_hierarchy
         variables = {**build_variables(facts), **self.caller.variables}
-        levels = hierarchy.resolve(variables) or _build_default_hierarchy(sources, node_map).resolve(variables)
+        version = hierarchy.detect_hiera_version(facts.scope)
+        levels = hierarchy.resolve(variables, version) or _build_default_hierarchy(sources, node_map).resolve(variables)
         unread_files = self._list_unread_files(levels, node_hierarchy, node_map)
         resolved_files = {level.file for level in levels if level.is_resolved}
 
         names: list[str] = []
-        gaps = [HierarchyGap(f"hiera.yaml: {note}") for note in hierarchy.notes]
+        gaps = hierarchy.list_gaps()
         for level in levels:
             position = len(names)
             gaps += _find_unread_gaps(level, position, unread_files)
-            for name, reason in _find_uncertain_sources(level, hierarchy, names_by_file, resolved_files).items():
+            for name, reason in _find_uncertain_sources(level, version, names_by_file, resolved_files).items():
                 gaps.append(HierarchyGap(reason, position, frozenset(documents[name]), data_source=name))
             if level.file in names_by_file and names_by_file[level.file] not in names:
                 names.append(names_by_file[level.file])
@@ -205,6 +207,7 @@ class LayerBuilder:
             data_sources=tuple(name for name in node_map.sources if name in documents),
             gaps=tuple(gaps),
             unresolved_levels=tuple(str(level) for level in levels if not level.is_resolved),
+            hiera_version=version,
         )
 
     def _list_unread_files(
@@ -278,15 +281,16 @@ def _find_unread_gaps(level: HieraLevel, position: int, files: Iterable[UnreadFi
 
 
 def _find_uncertain_sources(
-    level: HieraLevel, hierarchy: Hierarchy, names_by_file: Mapping[str, str], resolved_files: Collection[str | None]
+    level: HieraLevel, version: HieraVersion, names_by_file: Mapping[str, str], resolved_files: Collection[str | None]
 ) -> dict[str, str]:
     """Return the data sources that Hiera may or may not read at a level, mapped to the reason for the uncertainty."""
     if not level.is_resolved:
         # If another level refers to a file explicitly, assume that the file belongs to that level.
         candidates = [file for file in names_by_file if file not in resolved_files and level.may_read(file)]
         return {names_by_file[file]: _describe_candidate(level, file) for file in candidates}
-    if level.file and level.file in names_by_file and hierarchy.version == 3 and level.has_structured_fact:
-        return {names_by_file[level.file]: f"Hiera 1, which Fuel nodes use, skips {level.template} in hiera.yaml"}
+    if level.file and level.file in names_by_file and version is not HieraVersion.V5 and level.has_structured_fact:
+        reason = f"Hiera 1, or a Puppet without structured facts, skips {level.template} in hiera.yaml"
+        return {names_by_file[level.file]: reason}
     return {}
 
 

@@ -5,15 +5,19 @@ looked up and merged first. The rest of the key (``user``) is then read from the
 
 The ``deep`` merge strategy corresponds to Hiera 3's ``hiera_hash`` function with ``merge_behavior: deeper``, which is
 the setting in Fuel's ``hiera.yaml``.
+
+Expressions are evaluated as the given ``HieraVersion`` does. Hiera 1 and 2 take any expression that they do not know
+for the name of a variable, so the expression becomes empty.
 """
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from enum import StrEnum
+from enum import IntEnum, StrEnum
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical
+from configdb_sync.basics.hiera import ruby_text
 from configdb_sync.basics.hiera.keys import split_key
 
 type LookupKey = tuple[str | int, ...]
@@ -24,13 +28,31 @@ type Transform = Callable[[Sequence[str], Json], Json]
 
 _INDEX = re.compile(r"[+-]?[0-9]{1,9}", re.ASCII)
 _EXPRESSION = re.compile(r"%\{([^}]*)\}")
-_METHOD = re.compile(r"""(?P<name>\w+)\((?:"(?P<double_quoted>[^"]+)"|'(?P<single_quoted>[^']+)')\)""", re.ASCII)
+_METHOD = re.compile(r"""(?P<name>\w+)\((?P<argument>"[^"]+"|'[^']+')\)""", re.ASCII)
 _EMPTY_EXPRESSIONS = frozenset({"", "::", '""', "''", '"::"', "'::'"})
+_VARIABLE = re.compile(r"[\w:-]+", re.ASCII)
+_MAYBE_TYPED = re.compile(rf"{ruby_text.SYMBOL.pattern}|\d{{4}}-\d\d-\d\d(?:[T ]\d\d:.*)?", re.ASCII)
+_TYPE_DOUBT = "an interpolated value may be a Ruby Symbol, date or integer key, which ConfigDB stores as a string"
 _MAX_INTERPOLATION_DEPTH = 50
 # Thirty keys that each interpolate the next one twice would otherwise expand to a billion copies.
 _MAX_EXPRESSIONS = 10_000
 _MAX_INTERPOLATED_VALUES = 500_000
 _MAX_INTERPOLATED_CHARACTERS = 16 << 20
+
+
+class HieraVersion(IntEnum):
+    """The version of a node's Hiera. ``UNKNOWN`` interpolates like Hiera 3 and 5."""
+
+    V1 = 1
+    V2 = 2
+    UNKNOWN = 3
+    V5 = 5
+
+
+_OLD_METHODS = {
+    version: re.compile(rf"""%\{{({names})\(['"]([^"']*)["']\)\}}""")
+    for version, names in ((HieraVersion.V1, "scope|hiera"), (HieraVersion.V2, "scope|hiera|literal|alias"))
+}
 
 
 class MergeStrategy(StrEnum):
@@ -75,6 +97,9 @@ class HieraResult:
         search_depths: Maps each top-level key to the index of the layer at which the search for it stopped. If the
             search did not stop early, the value is the number of layers. Besides the requested key, the mapping
             includes keys that were looked up for expressions such as ``%{hiera('x')}``.
+        doubts: The reasons why the node may evaluate an expression differently.
+        has_expressions: Whether any ``%{...}`` was evaluated.
+        has_unsupported_expression: Whether an expression has a form that this version of Hiera cannot evaluate.
     """
 
     exists: bool
@@ -82,6 +107,9 @@ class HieraResult:
     layers: tuple[int, ...]
     unknown_variables: frozenset[str] = frozenset()
     search_depths: Mapping[str, int] = field(default_factory=dict, repr=False)
+    doubts: tuple[str, ...] = ()
+    has_expressions: bool = False
+    has_unsupported_expression: bool = False
 
 
 def parse_key(text: str) -> LookupKey:
@@ -105,7 +133,7 @@ def lookup(
     scope: Mapping[str, Json] | None = None,
     transform: Transform | None = None,
     *,
-    hiera_version: int = 5,
+    hiera_version: HieraVersion = HieraVersion.V5,
 ) -> HieraResult:
     """Look up ``key`` in ``layers``, which are ordered highest priority first.
 
@@ -116,15 +144,16 @@ def lookup(
     Raises:
         HieraLookupError: The values cannot be merged or interpolated, or a nested key cannot be looked up.
     """
-    return _LookupContext(layers, scope or {}, transform).look_up(key, merge, hiera_version)
+    return _LookupContext(layers, scope or {}, hiera_version, transform).look_up(key, merge)
 
 
-def interpolate(value: Json, layers: Sequence[Layer], scope: Mapping[str, Json]) -> Json:
-    """Return a value with its ``%{...}`` expressions evaluated. Raises ``HieraLookupError``."""
-    return _LookupContext(layers, scope).interpolate(value)
+def interpolate(value: Json, layers: Sequence[Layer], scope: Mapping[str, Json], version: HieraVersion) -> HieraResult:
+    """Evaluate the ``%{...}`` expressions in a value. Raises ``HieraLookupError``."""
+    context = _LookupContext(layers, scope, version)
+    return context.build_result(context.interpolate(value))
 
 
-def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
+def split_template(text: str, scope: Mapping[str, Json], version: HieraVersion = HieraVersion.V5) -> list[str]:
     """Fill in the variables from ``scope``, and split the text at the ``%{...}`` expressions that remain.
 
     The result alternates between literal text and unresolved expressions. For example, if ``x`` is not in ``scope``,
@@ -134,11 +163,11 @@ def split_template(text: str, scope: Mapping[str, Json]) -> list[str]:
     for match in iter_expressions(text):
         parts[-1] += text[previous_end : match.start()]
         previous_end = match.end()
-        context = _LookupContext((), scope)
+        context = _LookupContext((), scope, version)
         with suppress(HieraLookupError):
             value = context.interpolate(match[0])
             if not context.unknown_variables and not context.search_depths:
-                parts[-1] += _to_interpolated_string(value)
+                parts[-1] += ruby_text.to_string(value)
                 continue
         parts += [match[0], ""]
     parts[-1] += text[previous_end:]
@@ -152,20 +181,25 @@ def iter_expressions(text: str) -> Iterator[re.Match[str]]:
 
 
 class _LookupContext:
-    def __init__(self, layers: Sequence[Layer], scope: Mapping[str, Json], transform: Transform | None = None) -> None:
+    def __init__(
+        self,
+        layers: Sequence[Layer],
+        scope: Mapping[str, Json],
+        version: HieraVersion,
+        transform: Transform | None = None,
+    ) -> None:
         self._transform = transform
         self._layers = layers
         self._scope = scope
-        self._unknown_variables: set[str] = set()
+        self._version = version
         self._depth = self._expression_count = self._value_count = self._character_count = 0
+        self._open_expressions: list[str] = []
+        self._doubts: set[str] = set()
+        self._has_unsupported_expression = False
+        self.unknown_variables: set[str] = set()
         self.search_depths: dict[str, int] = {}
 
-    @property
-    def unknown_variables(self) -> frozenset[str]:
-        """The variables that were referenced but are not in the scope."""
-        return frozenset(self._unknown_variables)
-
-    def look_up(self, key: LookupKey, merge: MergeStrategy, hiera_version: int = 5) -> HieraResult:
+    def look_up(self, key: LookupKey, merge: MergeStrategy) -> HieraResult:
         root_key = str(key[0])
         layer_indexes = [index for index, layer in enumerate(self._layers) if root_key in layer.document]
         search_depth = layer_indexes[0] if layer_indexes and merge is MergeStrategy.FIRST else len(self._layers)
@@ -176,12 +210,22 @@ class _LookupContext:
             self._layers[index] for index in (layer_indexes[:1] if merge is MergeStrategy.FIRST else layer_indexes)
         ]
         named_values = [(layer.name, self.interpolate(layer.document[root_key])) for layer in layers]
-        # Hiera 5 deduplicates an unmerged list only if the hierarchy has a single file.
-        deduplicate = hiera_version < 5 or len(self._layers) == 1
-        value = _get_nested_value(key[1:], _merge_values(root_key, named_values, merge, deduplicate=deduplicate))
-        exists = value is not ABSENT
+        value = _merge_values(root_key, named_values, merge)
+        is_single_list = merge is MergeStrategy.UNIQUE and len(layers) == 1
+        if is_single_list and self._version is HieraVersion.V5 and value != _flatten(named_values[0][1]):
+            self._doubts.add("Hiera 5 may keep the list's duplicates, depending on how hiera.yaml groups its paths")
+        return self.build_result(_get_nested_value(key[1:], value), layer_indexes)
+
+    def build_result(self, value: JsonOrAbsent, layer_indexes: Sequence[int] = ()) -> HieraResult:
         return HieraResult(
-            exists, value if exists else None, tuple(layer_indexes), self.unknown_variables, self.search_depths
+            value is not ABSENT,
+            None if value is ABSENT else value,
+            tuple(layer_indexes),
+            frozenset(self.unknown_variables),
+            self.search_depths,
+            tuple(sorted(self._doubts)),
+            self._expression_count > 0,
+            self._has_unsupported_expression,
         )
 
     def interpolate(self, value: Json) -> Json:
@@ -203,12 +247,13 @@ class _LookupContext:
             raise HieraLookupError("the interpolations in the value expand to too much data")
 
     def _interpolate_key(self, key: str) -> str:
-        value = self.interpolate(key)
-        return value if isinstance(value, str) else _to_interpolated_string(value)
+        return ruby_text.to_string(self.interpolate(key))
 
     def _interpolate_string(self, text: str) -> Json:
         if self._depth > _MAX_INTERPOLATION_DEPTH:
             raise HieraLookupError("an interpolation in the value is recursive")
+        if not self._depth:
+            self._open_expressions.clear()
         self._depth += 1
         try:
             return self._substitute_expressions(text)
@@ -218,52 +263,99 @@ class _LookupContext:
     def _substitute_expressions(self, text: str) -> Json:
         """Expand each ``%{...}`` expression. The result is a string, unless the input is a single ``alias()`` call."""
         output_parts, previous_end = [], 0
+        is_old = self._version in _OLD_METHODS
+        # Hiera 2 decides by the first function in the text whether all of its expressions are aliases.
+        old_method = _OLD_METHODS[self._version].search(text) if is_old else None
         for match in iter_expressions(text):
-            self._expression_count += 1
-            if self._expression_count > _MAX_EXPRESSIONS:
-                raise HieraLookupError(f"the value needs more than {_MAX_EXPRESSIONS} interpolations")
-            expression = match[1].strip()
-            value: Json = ""
-            if expression not in _EMPTY_EXPRESSIONS:
-                method_match = _METHOD.fullmatch(expression)
-                if method_match and method_match["name"] == "alias":
-                    key = method_match["double_quoted"] or method_match["single_quoted"]
-                    if match[0] != text:
-                        raise HieraLookupError("alias() must be the entire value")
-                    return self._look_up_first_match(key)
-                value = self._resolve_expression(expression, method_match)
-            output_parts += [text[previous_end : match.start()], _to_interpolated_string(value)]
+            if is_old:
+                value = self._resolve_old_expression(match[0])
+                is_alias = old_method is not None and old_method[1] == "alias" and not isinstance(value, str)
+            else:
+                value, is_alias = self._resolve_expression(match[1].strip())
+            if is_alias:
+                if match[0] != text:
+                    raise HieraLookupError("alias() must be the entire value")
+                return value
+            output_parts += [text[previous_end : match.start()], ruby_text.to_string(self._convert_symbols(value))]
             previous_end = match.end()
         return "".join(output_parts) + text[previous_end:]
 
-    def _resolve_expression(self, expression: str, method_match: re.Match[str] | None) -> Json:
-        """Return the value of one ``%{...}``, which is either a variable or a function call."""
-        if method_match is None:
-            return self.interpolate(self._get_variable(expression))
-        name, argument = method_match["name"], method_match["double_quoted"] or method_match["single_quoted"]
+    def _count_expression(self) -> None:
+        self._expression_count += 1
+        if self._expression_count > _MAX_EXPRESSIONS:
+            raise HieraLookupError(f"the value needs more than {_MAX_EXPRESSIONS} interpolations")
+
+    def _convert_symbols(self, value: Json) -> Json:
+        """Return a value as Hiera passes it on. Before Hiera 5, a Symbol becomes nil unless it is a key."""
+        if isinstance(value, list):
+            return [self._convert_symbols(item) for item in value]
+        if isinstance(value, dict):
+            if any(_INDEX.fullmatch(key) or _MAYBE_TYPED.fullmatch(key) for key in value):
+                self._doubts.add(_TYPE_DOUBT)
+            return {key: self._convert_symbols(item) for key, item in value.items()}
+        if isinstance(value, str) and _MAYBE_TYPED.fullmatch(value):
+            self._doubts.add(_TYPE_DOUBT)
+            if self._version is not HieraVersion.V5 and ruby_text.SYMBOL.fullmatch(value):
+                return None
+        return value
+
+    def _resolve_expression(self, expression: str) -> tuple[Json, bool]:
+        """Return the value of the variable or function call in a ``%{...}``, and whether it is an alias."""
+        self._count_expression()
+        if expression in _EMPTY_EXPRESSIONS:
+            return "", False
+        method = _METHOD.fullmatch(expression)
+        name, argument = (method["name"], method["argument"][1:-1]) if method else ("scope", expression)
         if name == "literal":
-            return argument
+            return argument, False
         if name == "scope":
-            return self.interpolate(self._get_variable(argument))
-        if name in {"hiera", "lookup"}:
-            return self._look_up_first_match(argument)
-        raise HieraLookupError("the value calls a function that is not a Hiera interpolation function")
+            return self.interpolate(self._get_variable(_parse_interpolated_key(argument))), False
+        if name not in {"hiera", "lookup", "alias"}:
+            raise HieraLookupError("the value calls a function that is not a Hiera interpolation function")
+        value = self._look_up_first_match(_parse_interpolated_key(argument))
+        return (value, True) if name == "alias" else (self.interpolate(value), False)
 
-    def _look_up_first_match(self, key: str) -> Json:
-        segments = _parse_interpolated_key(key)
-        value = self.look_up(segments, MergeStrategy.FIRST).value
-        return value if self._transform is None else self._transform([*map(str, segments)], value)
+    def _resolve_old_expression(self, text: Json) -> Json:
+        """Evaluate the first ``%{...}`` as Hiera 1 or 2, and then the first one in its result. Other text is lost."""
+        if not isinstance(text, str) or (match := next(iter_expressions(text), None)) is None:
+            return text
+        self._count_expression()
+        if match[1] in self._open_expressions or len(self._open_expressions) > _MAX_INTERPOLATION_DEPTH:
+            raise HieraLookupError("an interpolation in the value is recursive, or repeats a literal() in Hiera 2")
+        self._open_expressions.append(match[1])
+        method = _OLD_METHODS[self._version].search(text)
+        name, argument = method.groups() if method else ("scope", match[1])
+        if name == "literal":
+            return argument  # Hiera 2 leaves the expression open, and takes a second one for a recursion.
+        value = self._resolve_old_expression(self._resolve_old_name(argument, is_variable=name == "scope"))
+        self._open_expressions.pop()
+        return value
 
-    def _get_variable(self, name: str) -> Json:
-        key = _parse_interpolated_key(name)
+    def _resolve_old_name(self, name: str, *, is_variable: bool) -> Json:
+        root, *names = name.split(".") if self._version is HieraVersion.V2 else [name]
+        key = (root, *(int(segment) if _INDEX.fullmatch(segment) else segment for segment in names))
+        if not is_variable:
+            value = self._look_up_first_match(key)
+            self._has_unsupported_expression |= value is None and "." in root
+            return value
+        if _VARIABLE.fullmatch(root) and root != "::":
+            return self._get_variable(key)
+        if not name and self._version is HieraVersion.V2:
+            self._doubts.add("Hiera 2 replaces an empty %{} with a description of Puppet's scope")
+            self._has_unsupported_expression = True
+        self._has_unsupported_expression |= name.strip() not in _EMPTY_EXPRESSIONS
+        return None
+
+    def _look_up_first_match(self, key: LookupKey) -> Json:
+        value = self.look_up(key, MergeStrategy.FIRST).value
+        return value if self._transform is None else self._transform([*map(str, key)], value)
+
+    def _get_variable(self, key: LookupKey) -> Json:
         root = str(key[0]).removeprefix("::")
-        if root not in self._scope:
-            self._unknown_variables.add(root)
-            return ""
-        value = _get_nested_value(key[1:], self._scope[root])
+        value = _get_nested_value((root, *key[1:]), dict(self._scope))
         if value is ABSENT:
-            self._unknown_variables.add(name.removeprefix("::"))
-            return ""
+            self.unknown_variables.add(".".join([root, *map(str, key[1:])]) if root in self._scope else root)
+            return None
         return value
 
 
@@ -289,28 +381,13 @@ def _get_nested_value(key: LookupKey, value: Json) -> JsonOrAbsent:
     return value
 
 
-def _to_interpolated_string(value: Json) -> str:
-    if value is None:
-        return ""
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    return value if isinstance(value, str) else dumps_canonical(value)
-
-
-def _merge_values(
-    root_key: str, named_values: Sequence[tuple[str, Json]], merge: MergeStrategy, *, deduplicate: bool
-) -> Json:
+def _merge_values(root_key: str, named_values: Sequence[tuple[str, Json]], merge: MergeStrategy) -> Json:
     """Merge the ``(layer name, value)`` pairs of the key ``root_key``, which are ordered highest priority first."""
     merged_name, first_value = named_values[0]
     if merge is MergeStrategy.FIRST:
         return first_value
     merge_function = _MERGE_FUNCTIONS[merge]
-    if merge is MergeStrategy.UNIQUE:
-        merged_value: Json = _flatten(
-            _concatenate_unique(first_value) if deduplicate and isinstance(first_value, list) else first_value
-        )
-    else:
-        merged_value = first_value
+    merged_value = _merge_unique(first_value, []) if merge is MergeStrategy.UNIQUE else first_value
     for other_name, other_value in named_values[1:]:
         for layer_name, value in ((merged_name, merged_value), (other_name, other_value)):
             if merge is MergeStrategy.HASH and not isinstance(value, dict):

@@ -18,7 +18,14 @@ from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.hiera.gaps import LOOKUP_OPTIONS, describe_lookup_options
 from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath
 from configdb_sync.basics.hiera.layers import NodeSettings
-from configdb_sync.basics.hiera.lookup import HieraLookupError, HieraResult, MergeStrategy, Transform, lookup
+from configdb_sync.basics.hiera.lookup import (
+    HieraLookupError,
+    HieraResult,
+    HieraVersion,
+    MergeStrategy,
+    Transform,
+    lookup,
+)
 from configdb_sync.basics.hiera.option_files import OptionOrigin
 from configdb_sync.configdb.client import edits
 from configdb_sync.configdb.client.level_merge import list_merged_levels
@@ -145,7 +152,24 @@ def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> Hier
     A numeric path segment can be either a list index or a mapping key, so every key printed by ``find`` can be looked
     up. Raises ``HieraLookupError`` if the lookup would fail in Hiera.
     """
-    hiera_result = _look_up_block(settings, path[0], merge)
+    hiera_result = _look_up_path(settings, path, merge, settings.order.hiera_version)
+    is_uncertain = settings.order.hiera_version is HieraVersion.UNKNOWN and hiera_result.has_expressions
+    if is_uncertain and not _is_same_in_old_versions(settings, path, merge, hiera_result):
+        doubt = "the node's Hiera version is unknown, and Hiera 1 or 2 evaluates a %{...} in the value differently"
+        return replace(hiera_result, doubts=(*hiera_result.doubts, doubt))
+    return hiera_result
+
+
+def _is_same_in_old_versions(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, result: HieraResult) -> bool:
+    old_results = (_look_up_path(settings, path, merge, version) for version in (HieraVersion.V1, HieraVersion.V2))
+    try:
+        return all(is_same_result(old, result) and old.doubts == result.doubts for old in old_results)
+    except HieraLookupError:
+        return False
+
+
+def _look_up_path(settings: NodeSettings, path: KeyPath, merge: MergeStrategy, version: HieraVersion) -> HieraResult:
+    hiera_result = lookup(path[:1], settings.layers, merge, settings.variables, hiera_version=version)
     block = {path[0]: hiera_result.value}
     if hiera_result.exists and edits.has_key(block, path):
         return replace(hiera_result, value=edits.get_value(block, path))
@@ -155,7 +179,7 @@ def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> Hier
 def _look_up_block(
     settings: NodeSettings, key: str, merge: MergeStrategy, transform: Transform | None = None
 ) -> HieraResult:
-    version = settings.hierarchy.version
+    version = settings.order.hiera_version
     return lookup((key,), settings.layers, merge, settings.variables, transform, hiera_version=version)
 
 
@@ -190,7 +214,7 @@ def list_unevaluated(settings: NodeSettings, hiera_result: HieraResult, merge: M
     if merge is MergeStrategy.DEEP and len(hiera_result.layers) > 1:
         clauses += [f"hiera.yaml: {note}" for note in settings.hierarchy.merge_notes]
     clauses += describe_lookup_options(settings.layers, hiera_result.search_depths, merge)
-    return tuple(dict.fromkeys(clauses))
+    return tuple(dict.fromkeys([*clauses, *hiera_result.doubts]))
 
 
 def mask_variable_names(names: Collection[str], settings: NodeSettings, masker: Masker) -> tuple[str, ...]:

@@ -108,7 +108,8 @@ def _find_type_error(settings: NodeSettings, key: str, lookup_type: LookupType) 
             continue
         try:
             # An alias has the type of its target, which may be in any layer.
-            value = lookup((key,), [layer, *settings.layers], scope=settings.variables).value
+            layers, version = [layer, *settings.layers], settings.order.hiera_version
+            value = lookup((key,), layers, scope=settings.variables, hiera_version=version).value
         except HieraLookupError as error:
             return str(error)
         if not isinstance(value, types):

@@ -1,6 +1,5 @@
 """Our lookups return the same values as Puppet and Hiera, for generated and real data."""
 
-import json
 import random
 from collections.abc import Mapping, Sequence
 from itertools import product
@@ -14,12 +13,15 @@ from configdb_sync.basics.common.jsonvalues import dumps_canonical
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.hierarchy import Hierarchy
 from configdb_sync.basics.hiera.lookup import HieraLookupError, Layer, MergeStrategy, lookup, parse_key
+from configdb_sync.basics.hiera.writer import render_new_file
+from tests.basics.hiera.interpolation_cases import generate_data
 from tests.hiera_backend.backend import require_programs, run_hiera3, run_hiera5
 from tests.hiera_backend.real_nodes import RealNode, iter_real_nodes, resolve_paths
 from tests.support import fixtures
 
 MERGE_NAMES = [merge.value for merge in MergeStrategy]
 STRINGS = ("a", "b", "", "%{fqdn}", "x-%{::fqdn}-%{none}", "%{nested.a.1}", "%{literal('%')}{x}", "%{lookup('t')}")
+STRINGS += ("%{nested}", "%{lookup('m')}", "-%{hiera('m.a')}", "%{alias('m')}", "%{hiera('escaped')}")
 SCOPE = {"fqdn": "node-1.example.com", "empty": "", "nested": {"a": ["x", "y"]}}
 KEYS = ["k", "k.a", "k.a.b", "k.1", "k.a.0", "l", '"l.m"', "missing", "k.b.c", "t"]
 
@@ -44,7 +46,7 @@ def create_puppet_case(work_dir: Path, name: str, documents: Sequence[Mapping[st
     (directory / "data").mkdir(parents=True)
     paths = [f"{index}.yaml" for index in range(len(documents))]
     for path, document in zip(paths, documents, strict=True):
-        (directory / "data" / path).write_text(json.dumps(document))
+        (directory / "data" / path).write_bytes(render_new_file(document))
     entry = {"name": "files", "data_hash": "yaml_data", "datadir": "data", "paths": [*paths, "absent.yaml"]}
     (directory / "hiera.yaml").write_text(yaml.safe_dump({"version": 5, "hierarchy": [entry]}))
     return {"environment": name, "facts": SCOPE, "keys": KEYS, "merges": MERGE_NAMES}
@@ -62,7 +64,8 @@ def generate_value(rng: random.Random, depth: int = 0) -> Any:
 
 def generate_documents(rng: random.Random) -> list[dict[str, Any]]:
     return [
-        {key: generate_value(rng) for key in ("k", "l", "l.m") if rng.random() < 0.7} | {"t": rng.choice(STRINGS[:4])}
+        {key: generate_value(rng) for key in ("k", "l", "l.m") if rng.random() < 0.7}
+        | {"t": rng.choice(STRINGS[:4]), "m": {"a": generate_data(rng)}, "escaped": "x%%{::}{fqdn}y"}
         for _ in range(rng.randrange(1, 5))
     ]
 

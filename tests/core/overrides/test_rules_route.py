@@ -57,6 +57,14 @@ def list_audit_entries(api: AdminEndpoint) -> list[dict[str, Any]]:
 
 
 @pytest.mark.slow
+def test_set_is_not_synced_if_hiera_reads_another_directory(cloud: Cloud, api: AdminEndpoint) -> None:
+    (cloud.root / "node-2/etc/hiera.yaml").write_text("version: 5\nhierarchy: [{name: a, path: astute.yaml}]\n")
+    put(api, WORKERS)
+    cloud.sync()
+    assert api.get(URL).json["state"] == "shadowed"
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
 def test_rule_follows_fuel_and_new_nodes_until_the_set_is_deleted(cloud: Cloud, api: AdminEndpoint) -> None:
     assert put(api, PORT).json["state"] == "pending"

@@ -11,7 +11,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite"])]
 
 
 def set_hierarchy(cloud: Cloud, *levels: str) -> None:
-    (cloud.root / "node-1/etc/hiera.yaml").write_text(f":backends: [yaml]\n:hierarchy: [{', '.join(levels)}]\n")
+    text = f":backends: [yaml]\n:hierarchy: [{', '.join(levels)}]\n:yaml:\n  :datadir: /etc/hiera\n"
+    (cloud.root / "node-1/etc/hiera.yaml").write_text(text)
 
 
 def declare(cloud: Cloud, *entries: str, in_fuel: bool = False) -> None:

@@ -10,6 +10,7 @@ from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import is_caller_specific
+from configdb_sync.basics.hiera.lookup import HieraVersion
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.configdb.client.model import DocumentEdit, TaggedDocument
 from configdb_sync.core.inventory.nodes import Node
@@ -85,6 +86,7 @@ class NodeData:
     stored_overrides: Mapping[str, TaggedDocument] = field(default_factory=dict, repr=False, compare=False)
     stored_ledger: tuple[str, str | None] = field(default=("{}", None), repr=False, compare=False)
     level_documents: Mapping[str, LevelDocuments] = field(default_factory=dict, repr=False, compare=False)
+    hiera_version: HieraVersion = HieraVersion.UNKNOWN
 
     @property
     def synced_digests(self) -> frozenset[KeyDigest]:
@@ -189,6 +191,18 @@ class NodeData:
         value.
         """
         return is_caller_specific(source) or any(gap.data_source == source for gap in self.gaps)
+
+    def is_read(self, source: str) -> bool:
+        """Return whether Hiera reads a data source in at least some lookups."""
+        return source in self.hierarchy or any(gap.data_source == source for gap in self.gaps)
+
+    def explain_unread(self, sources: Sequence[str]) -> str | None:
+        """Return why Hiera reads none of these data sources, or None if it reads one."""
+        if gap := next((gap for gap in self.gaps if gap.hides_all), None):
+            return gap.description
+        if sources and not any(map(self.is_read, sources)):
+            return f"hiera.yaml, which does not list {sources[0]}"
+        return None
 
     def find_unread_gaps(self, effective: Documents, key: str) -> list[HierarchyGap]:
         """Return the parts of the Hiera hierarchy that could not be read and might hide a top-level key."""

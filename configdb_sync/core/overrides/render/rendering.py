@@ -556,7 +556,9 @@ def creates_partial_mapping(data: NodeData, rule: Rule, rules: Iterable[Rule]) -
     rules.
     """
     top_key = rule.key[0]
-    if len(rule.key) == 1 or rule.remove or top_key == CONFIGURATION_KEY or get_blocks(data.values, top_key):
+    if len(rule.key) == 1 or rule.remove or top_key == CONFIGURATION_KEY:
+        return False
+    if any(map(data.is_read, get_blocks(data.values, top_key))):
         return False
     return all((other.parent or other.key) != (top_key,) for other in rules)
 

@@ -16,7 +16,14 @@ from configdb_sync.core.overrides.model.holds import UNFINISHED_CAUSE
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.render.hidden_results import find_hidden_results
 from configdb_sync.core.overrides.render.node_data import NodeData
-from configdb_sync.core.overrides.render.rendering import Blocks, Rendering, apply_rules, get_block_value, get_blocks
+from configdb_sync.core.overrides.render.rendering import (
+    Blocks,
+    Rendering,
+    apply_rules,
+    find_target_sources,
+    get_block_value,
+    get_blocks,
+)
 from configdb_sync.core.overrides.tracking.pending import compute_key_state, compute_key_states
 from configdb_sync.core.overrides.tracking.states import KeyDeployment, NodeState, State
 
@@ -107,6 +114,8 @@ def _get_blocked_or_shadowed_state(rendering: Rendering, rule: Rule) -> NodeStat
     """Return the blocked or shadowed state of a rule, or None if the rule takes effect."""
     if rule in rendering.blocked:
         return NodeState(State.BLOCKED, rendering.blocked[rule])
+    if cause := rendering.data.explain_unread(find_target_sources(rendering.data, rule)):
+        return NodeState(State.SHADOWED, cause)
     return (
         _find_shadow_of_later_rule(rendering, rule)
         or _find_shadow_of_unread_file(rendering, rule)
@@ -204,12 +213,10 @@ def _look_up_first_and_merged(data: NodeData, blocks: Blocks, key: KeyPath) -> l
 def _find_hiding_sources(data: NodeData, blocks: Blocks, source: str, key: KeyPath) -> tuple[str | None, str | None]:
     """Return the data sources that hide the value in ``source`` from a first-match and from a merging lookup.
 
-    Each item is None if that kind of lookup finds the value. If Hiera does not read ``source`` at all, both items
-    describe that problem instead.
+    Each item is None if that kind of lookup finds the value.
     """
     if source not in data.hierarchy:
-        cause = None if data.is_read_conditionally(source) else f"hiera.yaml, which does not list {source}"
-        return cause, cause
+        return None, None  # The position of a file that only some lookups read is unknown.
     values = _get_values_by_source(blocks, key)
     expected_value = values.get(source, ABSENT)
     first_match, merged_value = _look_up_first_and_merged(data, blocks, key)

@@ -466,7 +466,12 @@ class OverrideStorage:
                 if data.values.get(name) or data.rendered.get(name) or not overrides.document
             }
             stored_ledger = dumps(ledger_document), ledger_etag
-            yield replace(data, stored_overrides=stored_overrides, stored_ledger=stored_ledger)
+            yield replace(
+                data,
+                stored_overrides=stored_overrides,
+                stored_ledger=stored_ledger,
+                hiera_version=source_order.hiera_version,
+            )
 
     def read_sample_documents(self, inventory: Inventory, scope: Scope) -> Iterator[Document]:
         """Yield the values of one node per combination of roles in the scope, for finding similar keys."""

@@ -9,7 +9,14 @@ from datetime import datetime
 from configdb_sync.basics.common.jsonvalues import Json, dumps
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.layers import build_variables, identify_node
-from configdb_sync.basics.hiera.lookup import HieraLookupError, Layer, interpolate, iter_expressions
+from configdb_sync.basics.hiera.lookup import (
+    HieraLookupError,
+    HieraResult,
+    HieraVersion,
+    Layer,
+    interpolate,
+    iter_expressions,
+)
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
 from configdb_sync.core.overrides.render.node_data import NodeData
@@ -19,6 +26,11 @@ from configdb_sync.core.overrides.validate.values import InvalidRuleError
 _FACT = re.compile(r"(::|facts\.|trusted\.|scope\().*|fqdn|hostname|domain|calling_(class|module)|", re.DOTALL)
 """Matches the expressions that no text contains by chance, and whose values only the node knows."""
 _FUNCTION = re.compile(r"\w+\(.*\)", re.DOTALL)
+# Hiera 2 does not accept the better-known `%%{}{`, and Hiera 1 has no `literal()`.
+_HINT = (
+    "to keep the text, write %%{::}{ instead of %{. For a reference, write a fact as %{::NAME} and a top-level key as"
+    " %{hiera('KEY')}"
+)
 
 
 @dataclass(frozen=True)
@@ -31,23 +43,27 @@ class Interpolator:
     read_node: Callable[[Node], NodeData]
     rules: Collection[Rule]
     now: datetime
-    _contexts: dict[str, tuple[list[Layer], dict[str, Json]]] = field(default_factory=dict, init=False, repr=False)
+    _contexts: dict[str, tuple[list[Layer], dict[str, Json], HieraVersion]] = field(
+        default_factory=dict, init=False, repr=False
+    )
 
-    def evaluate(self, node: Node, value: Json) -> Json:
-        """Return what Hiera makes of a value. Raises ``HieraLookupError``."""
-        if "%{" not in dumps(value):
-            return value
+    def evaluate(self, node: Node, value: Json, version: HieraVersion | None = None) -> HieraResult:
+        """Evaluate a value as ``version`` does, by default the node's. Raises ``HieraLookupError``."""
         if node.id not in self._contexts:
             data = self.read_node(node)
             documents = render_overrides(data, select_active_rules(self.rules, node, self.now)).effective
             layers = [Layer(source, documents[source]) for source in data.hierarchy if source in documents]
-            self._contexts[node.id] = layers, build_variables(identify_node(data.values)[1])
-        return interpolate(value, *self._contexts[node.id])
+            self._contexts[node.id] = layers, build_variables(identify_node(data.values)[1]), data.hiera_version
+        layers, variables, node_version = self._contexts[node.id]
+        return interpolate(value, layers, variables, version or node_version)
 
     def read(self, node: Node, value: Json) -> Json:
-        """Like ``evaluate``, but return a faulty value as it is, so that a rule can replace it."""
+        """Return what a value's author meant, which is what the newest Hiera makes of it.
+
+        A faulty value is returned as it is, so that a rule can replace it.
+        """
         with suppress(HieraLookupError):
-            return self.evaluate(node, value)
+            return self.evaluate(node, value, HieraVersion.V5).value if "%{" in dumps(value) else value
         return value
 
 
@@ -66,17 +82,22 @@ def check_expressions(
         )
     for node in nodes if expressions else ():
         try:
-            interpolator.evaluate(node, text)
+            result = interpolator.evaluate(node, text)
         except HieraLookupError as error:
             raise InvalidRuleError(
                 f"Hiera on node {node.id} cannot read the new value of {format_key(key)}: {error}",
                 hint="correct the %{...} expression",
             ) from None
+        if result.has_unsupported_expression:
+            raise InvalidRuleError(
+                f"Hiera on node {node.id} cannot evaluate a %{{...}} in the value of {format_key(key)}: Hiera 1 lacks"
+                " lookup(), alias(), literal() and dotted names, and Hiera 2 lacks lookup() and the empty %{}",
+                hint=f"write the value itself; or, {_HINT}",
+            )
     if not is_meant and any(_is_dropped(match, nodes, interpolator) for match in expressions):
         raise InvalidRuleError(
             f"Hiera would replace a %{{...}} in the value of {format_key(key)} with nothing",
-            hint="to keep the text, write %%{}{ instead of %{. For a reference, write a fact as %{::NAME} and a"
-            " top-level key as %{hiera('KEY')}, or use `interpolate`",
+            hint=f"{_HINT}, or use `interpolate`",
         )
 
 
@@ -85,5 +106,5 @@ def _is_dropped(expression: re.Match[str], nodes: Iterable[Node], interpolator: 
     if _FACT.fullmatch(body):
         return False
     return not _FUNCTION.fullmatch(body) or any(
-        interpolator.evaluate(node, expression[0]) in ("", None) for node in nodes
+        interpolator.evaluate(node, expression[0]).value in ("", None) for node in nodes
     )
