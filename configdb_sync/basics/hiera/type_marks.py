@@ -18,7 +18,7 @@ A string is converted only if it is in the canonical form for the type: ``:x`` b
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import Json
@@ -77,6 +77,24 @@ def restore_types(value: Json, marks: Marks) -> Value:
         marks_by_index = _mapping_or_empty(marks.get("items"))
         return [restore_types(item, marks_by_index.get(str(index))) for index, item in enumerate(value)]
     return value
+
+
+def inherit_marks(value: Json, examples: Sequence[tuple[Json, Marks]]) -> Marks:
+    """Return the marks for ``value``, taking those of each key from the first example that has the key.
+
+    Hiera merges the same block from several files, and the integer ``7`` in one is not the string ``"7"`` in another.
+    """
+    mappings = [(example, _mapping_or_empty(marks)) for example, marks in examples if isinstance(example, dict)]
+    if not (isinstance(value, dict) and any(marks for _, marks in mappings)):
+        return examples[0][1] if examples else None
+    key_kinds, value_marks = {}, {}
+    for key, child in value.items():
+        owners = [(example, marks) for example, marks in mappings if key in example]
+        kinds = (_get_key_kind(marks.get("keys"), key) for _, marks in (*owners[:1], mappings[0]))
+        key_kinds[key] = next(filter(None, kinds), None)
+        children = [(example[key], _mapping_or_empty(marks.get("values")).get(key)) for example, marks in owners]
+        value_marks[key] = inherit_marks(child, children)
+    return {"keys": key_kinds, "values": value_marks}
 
 
 def restore_key_type(key: str, kind: object) -> str | RubyScalar:

@@ -34,7 +34,7 @@ from configdb_sync.basics.hiera.entry_text import edit_entry, move_changed_ancho
 from configdb_sync.basics.hiera.errors import build_document_error
 from configdb_sync.basics.hiera.file_text import FileText, UnsupportedLayoutError
 from configdb_sync.basics.hiera.splitter import BOM, decode
-from configdb_sync.basics.hiera.type_marks import restore_key_type, restore_types, to_json
+from configdb_sync.basics.hiera.type_marks import inherit_marks, restore_key_type, restore_types, to_json
 from configdb_sync.errors import DocumentError
 
 ENTIRE_FILE = ""
@@ -163,6 +163,11 @@ def rewrite_document(
     if _has_same_values(original, target):
         return Rewrite(original.raw, {})
     original_marks = {**dict.fromkeys(original.values), **original.get_type_marks()}
+    for key, other_marks in (marks or {}).items():
+        if key in target and not is_json_equal(original.values.get(key, target[key]), target[key]):
+            own_marks = original_marks[key] or {}
+            examples = [(original.values[key], own_marks.get("value")), (target[key], other_marks.get("value"))]
+            original_marks[key] = {**own_marks, "value": inherit_marks(target[key], examples)}
     renderer = _KeyRenderer(reader, target, {**(marks or {}), **current.get_type_marks(), **original_marks})
     file_text = current_text if original is current else reader.parse_file_text(original.raw)
     if file_text is not None and (rewrite := _rewrite_by_key(renderer, original, file_text)):

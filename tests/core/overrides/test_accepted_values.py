@@ -114,7 +114,7 @@ REFUSED = {
     "zero width": ("rabbit.password", "Win\u200bter27", "zero width space", "rabbit.password", "Winter27", None),
     "hiera in a secret": ("rabbit.password", "Winter27%{x}", "%{", "rabbit.password", "%{::fqdn}", "interpolate"),
     "oslo in a secret": ("rabbit.password", "Winter27$kq", "contains a $", "rabbit.password", "W$kq", "interpolate"),
-    "dropped text": ("motd", "at %{asctime}", "%%{}{", "motd", "at %%{}{asctime}", None),
+    "dropped text": ("motd", "at %{asctime}", "%%{::}{", "motd", "at %%{::}{asctime}", None),
     "missing key": ("motd", "%{hiera('regoin')}", "with nothing", "motd", "%{hiera('region')}", None),
     "recursion": ("motd", "%{hiera('motd')}", "recursive", "motd", "%{hiera('region')}", None),
 }

@@ -153,7 +153,8 @@ def test_pipe_receives_a_value_unchanged(cloud: Cloud) -> None:
 
 
 @pytest.mark.parametrize("command", ["override set motd=a%{b}c --all", "config override --set motd=a%{b}c --node 1"])
-def test_value_that_hiera_would_expand_gets_a_warning(cloud: Cloud, command: str) -> None:
+def test_value_that_hiera_would_drop_is_refused(cloud: Cloud, command: str) -> None:
     cloud.rewrite(1, motd="hello")
     cloud.sync()
-    assert "Warning: the value of motd contains %{" in cloud.cli(*command.split()).out
+    result = cloud.cli(*command.split())
+    assert (result.code, "--interpolate" in result.err) == (2, True)

@@ -7,6 +7,7 @@ again keeps its class, so an old document cannot bring back a password that has 
 This module performs no I/O.
 """
 
+import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -104,16 +105,19 @@ def validate_raw_block(
             )
     if changed:
         proposal = replace(proposal, rule=replace(rule, value=build_mapping(changed)[rule.key[0]], sent=None))
-        pinned |= iter_leaves(validate(proposal).value, rule.key)
+        try:
+            pinned |= iter_leaves(validate(proposal).value, rule.key)
+        except InvalidRuleError as error:
+            # Only rules have these flags.
+            hint = re.sub("`(interpolate|replace)`", r"`configdb-sync override set KEY=VALUE --all --\1`", error.hint)
+            raise replace(error, hint=hint) from None
     rule = replace(rule, value=build_mapping(pinned).get(rule.key[0], {}), replace=pinned == {rule.key: {}})
     return old if old and is_json_equal([old.sent, old.value], [rule.sent, rule.value]) else rule
 
 
 def describe_refusal(error: ConfigDBSyncError) -> str:
-    """Return an error's text for a client of ConfigDB's API, which has no parameters that waive a check."""
-    text = str(error).replace("`change_type`", "`configdb-sync config override --set KEY=VALUE --change-type`")
-    text = text.replace("`replace`", "`configdb-sync override set KEY=VALUE --all --replace`")
-    return text.replace("`interpolate`", "`configdb-sync override set KEY=VALUE --all --interpolate`")
+    """Return an error's text for a client of ConfigDB's API, which has no parameter that allows another type."""
+    return str(error).replace("`change_type`", "`configdb-sync config override --set KEY=VALUE --change-type`")
 
 
 def _list_current_blocks(

@@ -8,10 +8,10 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import partial
+from functools import partial, reduce
 from itertools import chain, starmap
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.suggestions import find_similar_names, suggest_names
@@ -220,9 +220,8 @@ def _try_rule_on_nodes(
         earlier_rules = [other for other in active_rules if other.precedence < rule.precedence]
         _, failures_by_rule = apply_rules(data, top_key, [*earlier_rules, *rule.own_leaves])
         failure_reasons += map(failures_by_rule.get, rule.own_leaves)
-        replaced_value = next(_iter_replaced_values(data, rule, active_rules), ABSENT)
-        if replaced_value is not ABSENT:
-            replaced_values.append((data.node, replaced_value))
+        if values := list(_iter_replaced_values(data, rule, active_rules)):
+            replaced_values.append((data.node, reduce(partial(_add_missing_keys, rule.value), values)))
     if failure_reasons and all(failure_reasons):
         hint = "check the key with `configdb-sync find KEY`; a list can only be replaced entirely"
         if not find_target_sources(nodes[0], rule):
@@ -231,6 +230,14 @@ def _try_rule_on_nodes(
             f"{format_key(rule.key)} cannot be overridden because of {failure_reasons[0]}", hint=hint
         )
     return replaced_values
+
+
+def _add_missing_keys(new_value: Json, upper: JsonOrAbsent, lower: JsonOrAbsent) -> JsonOrAbsent:
+    """Return a file's value with those keys of ``new_value`` that only a lower file has, as a merge would find them."""
+    if not (isinstance(new_value, dict) and isinstance(upper, dict) and isinstance(lower, dict)):
+        return lower if upper is ABSENT else upper
+    names = new_value.keys() & lower
+    return upper | {name: _add_missing_keys(new_value[name], upper.get(name, ABSENT), lower[name]) for name in names}
 
 
 def _check_mapping_is_whole(

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 
 from configdb_sync.basics.common.jsonvalues import Json, dumps
 from configdb_sync.basics.hiera.marker import replace_marker
+from configdb_sync.basics.hiera.type_marks import inherit_marks
 from configdb_sync.basics.hiera.writer import (
     OriginalText,
     Rewrite,
@@ -94,20 +95,26 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
 def find_inherited_marks(
     decision: Decision, rendering: Rendering | None, decisions: Mapping[str, Decision]
 ) -> dict[str, Json]:
-    """Return the original Ruby types of the blocks copied into this file, by top-level key.
+    """Return the Ruby types that the node's other files give the blocks that change in this file, by top-level key.
 
-    Applying a rule can copy a block from another file. The values in the copy must keep their types. For example,
+    Applying a rule can copy a block or a nested key from another file. The copy must keep its types. For example,
     Puppet's ``:undef`` symbol must not become a string.
     """
     marks: dict[str, Json] = {}
     if rendering is None or decision.file_action is FileAction.NONE:
         return marks
-    for key in decision.target.keys() - decision.node_values.values.keys():
-        blocks = get_blocks(rendering.data.values, key)
-        base_source = find_base_source(rendering.data, blocks, decision.source.data_source, key)
-        base_document = decisions[base_source].source.document if base_source in decisions else None
-        if base_document is not None and (mark := base_document.get_type_marks().get(key)):
-            marks[key] = mark
+    source = decision.source.data_source
+    documents = {name: other.source.document for name, other in decisions.items() if other.source.document}
+    for key, block in rendering.overrides.get(source, {}).items():
+        base_source = find_base_source(rendering.data, get_blocks(rendering.data.values, key), source, key)
+        names = (name for name in (base_source, *rendering.data.hierarchy) if name in documents)
+        found = [document for name in names if key in (document := documents[name]).values]
+        all_marks = [document.get_type_marks().get(key, {}) for document in found]
+        if any(all_marks):
+            examples = [
+                (document.values[key], own.get("value")) for document, own in zip(found, all_marks, strict=True)
+            ]
+            marks[key] = {**all_marks[0], "value": inherit_marks(block, examples)}
     return marks
 
 
