@@ -123,8 +123,8 @@ def resolve_keys(
     interpolator, rule_keys = editor.open_validator(current).interpolator, {}
     for rule in current.rules:
         if rule.scope in scopes and "%{" in "".join(rule.key):
-            for node in editor.select_nodes([Target(rule.scope)])[:1]:
-                rule_keys[tuple(interpolator.read(node, list(rule.key)))] = rule.key
+            for data in editor.read_nodes(editor.select_nodes([Target(rule.scope)])[:1], rule.key[:1]):
+                rule_keys[tuple(interpolator.read(data.node, list(rule.key)))] = rule.key
     return [rule_keys.get(key, key) for key in keys]
 
 

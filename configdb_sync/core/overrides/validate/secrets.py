@@ -78,8 +78,8 @@ def check_not_logged(rule: Rule, rules: Collection[Rule], is_secret: IsSecret) -
             raise InvalidRuleError(
                 f"{key[1]} has no parameter secret, so Puppet would fail on {format_key(key)}", hint="leave it out"
             )
-    related_rules = [other for other in (rule, *rules) if other.scope in {rule.scope, ALL_NODES}]
     for key, parameter in iter_secret_parameters(rule, is_secret):
+        related_rules = (other for other in (rule, *rules) if other.scope in {rule.scope, ALL_NODES})
         is_hidden = has_secret_parameter(key)
         if not is_hidden and not any(parameter in other.option_parameters for other in related_rules):
             hint = f"to accept that, set {format_key(parameter)}=false in the same change"
