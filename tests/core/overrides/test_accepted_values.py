@@ -278,7 +278,7 @@ def get_path_in_hiera(path: KeyPath) -> KeyPath:
 
 
 @pytest.mark.slow
-@pytest.mark.sample("0", "1", "2")
+@pytest.mark.sample("1", "2", "4")
 @pytest.mark.parametrize("seed", range(100))
 def test_hiera_returns_what_was_meant_and_nothing_else_changes(
     front_ends: FrontEnds, seed: int, tmp_path: Path

@@ -7,6 +7,7 @@ rules, so its documents are written as they are.
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import product
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, dumps, is_json_equal
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
@@ -185,8 +186,8 @@ class RawDocuments:
         for data in self.view.read_nodes(self.find_nodes([address.levels]), key[:1]):
             spelled_key = resolve_key(key, Scope("node", data.node.id), address.data_source, [data], interpolator)
             blocks = get_blocks(render(data, self.rule_set, self.view.now).effective, key[0])
-            block = find_base_block(data, blocks, address.data_source, key[0])
-            for path in (key[:depth] for depth in range(len(key) - 1, 0, -1)):
+            candidates = [find_base_block(data, blocks, address.data_source, key[0]), *blocks.values()]
+            for path, block in product((key[:depth] for depth in range(len(key) - 1, 0, -1)), candidates):
                 parent = get_block_value(block, spelled_key[: len(path)])
                 if isinstance(parent, dict | list) and not has_key(document, path):
                     yield path, parent
