@@ -8,7 +8,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.infrastructure.store.runs import Problem
-from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix, read_matrix, read_matrix_version
+from configdb_sync.infrastructure.store.sync_states import SyncMatrix, read_matrix, read_matrix_version
 from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, TENANTS
 from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.status.history import StatusHistory
@@ -104,9 +104,3 @@ def collect_watch_problems(findings: Iterable[Finding]) -> dict[str, list[Proble
             problem = Problem(finding.data_source, finding.text, file=finding.file, error_kind=finding.error_kind)
             problems[finding.node].append(problem)
     return dict(problems)
-
-
-def filter_rows(rows: Sequence[NodeRow], node_text: str | None) -> Sequence[NodeRow]:
-    """Return the rows of the nodes whose ID or FQDN contains ``node_text``."""
-    text = (node_text or "").casefold()
-    return [row for row in rows if text in row.node.casefold() or text in (row.fqdn or "").casefold()]

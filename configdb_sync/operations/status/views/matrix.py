@@ -7,13 +7,11 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from configdb_sync.basics.common.names import parse_level_path
-from configdb_sync.configdb.client.addresses import Addresses
-from configdb_sync.configdb.client.model import OverrideSummary
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
-from configdb_sync.operations.status import overview, queries
+from configdb_sync.operations.status import overview
 from configdb_sync.operations.status.decision import StatusDecision
 from configdb_sync.operations.status.file_states import (
     FileStates,
@@ -22,7 +20,7 @@ from configdb_sync.operations.status.file_states import (
     list_deployments,
     read_progress,
 )
-from configdb_sync.operations.status.lists import build_next_page_url, paginate
+from configdb_sync.operations.status.lists import any_field_contains, build_next_page_url, paginate
 from configdb_sync.operations.status.parameters import MatrixQuery
 from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.operations.status.reader import StatusReader
@@ -33,9 +31,6 @@ from configdb_sync.tenants.queries import SourceOwner
 from configdb_sync.tenants.representations import Body, Count, SelfLink
 from configdb_sync.tenants.status import StatusName, format_status
 from configdb_sync.tenants.urls import build_url
-
-FileStatuses = tuple[StatusName | None, ...]
-"""The statuses of a node's files, with one entry per matrix column."""
 
 
 class MatrixColumn(Body, kw_only=True):
@@ -115,15 +110,17 @@ class MatrixResult:
 
 @dataclass(frozen=True)
 class EnvironmentFiles:
-    """Cached file states for an environment. ``cache_version`` changes whenever another field may have changed."""
+    """Cached file states for an environment.
+
+    Attributes:
+        rows: The rows of the table by node ID, the most urgent first.
+        node_states: The combined states of each node's files, in the order of the node IDs.
+        cache_version: Changes whenever another field may have changed.
+    """
 
     owners: dict[str, SourceOwner]
-    matrix: SyncMatrix
-    addresses: Addresses
-    states_by_node: dict[str, FileStates]
-    statuses_by_node: dict[str, FileStatuses]
-    roles_by_node: dict[str, tuple[str, ...]]
-    overridden_ids: set[str]
+    data_sources: Sequence[str]
+    rows: dict[str, MatrixRow]
     document_counts: dict[str, int]
     state_counts: dict[str, int]
     node_states: dict[str, set[State]]
@@ -139,32 +136,31 @@ def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) ->
     is_fresh = reader.refresh_status(environment_id)
     files = read_files(reader, environment_id)
 
-    def build_page_rows() -> tuple[list[MatrixRow], str | None]:
+    def select_page() -> tuple[list[MatrixRow], str | None]:
         rows = [
             row
-            for row in queries.filter_rows(files.matrix.rows, query.node)
-            if query.status is None or query.status in {name or "null" for name in files.statuses_by_node[row.node]}
+            for row in files.rows.values()
+            if any_field_contains([row.node, row.fqdn], query.node)
+            if query.status is None or query.status in {name or "null" for name in row.statuses}
             if query.state is None or query.state in files.node_states[row.node]
         ]
-        rows.sort(key=lambda row: _rank_node_by_urgency(row, files))
         page = paginate(rows, query.marker, limit, lambda row: row.node)
-        items = build_matrix_rows(page.items, files)
-        return items, page.marker
+        return list(page.items), page.marker
 
     nodes, next_marker = reader.history.cache.get_or_compute(
-        ("nodes", environment_id, limit, query), files.cache_version, build_page_rows
+        ("nodes", environment_id, limit, query), files.cache_version, select_page
     )
     edited_ids = {edit.node for edit in overview.list_uploaded_edits(reader.findings, environment_id)}
     view = MatrixView(
         environment=environment_id,
-        node_count=len(files.matrix.rows),
+        node_count=len(files.rows),
         document_counts=files.document_counts,
         state_counts=files.state_counts,
         node_state_counts=files.node_state_counts,
         deployments=files.deployments,
-        edited_nodes=[row.node for row in files.matrix.rows if row.node in edited_ids],
+        edited_nodes=[node_id for node_id in files.node_states if node_id in edited_ids],
         last_run=read_last_runs(reader, [environment_id]).get(environment_id),
-        data_sources=[_build_matrix_column(name, files.owners.get(name)) for name in files.matrix.data_sources],
+        data_sources=[_build_matrix_column(name, files.owners.get(name)) for name in files.data_sources],
         nodes=nodes,
         nodes_next=build_next_page_url(f"{build_environment_url(environment_id)}/matrix", query, next_marker),
     )
@@ -183,21 +179,35 @@ def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False)
     def build() -> EnvironmentFiles:
         states_by_node = compute_file_states(matrix, progress.key_states, findings)
         node_states = {row.node: overview.compute_node_states(row, states_by_node[row.node]) for row in matrix.rows}
-        statuses_by_node = {row.node: _list_file_statuses(decision, matrix, row) for row in matrix.rows}
         nodes: dict[str, Node] = {}
         # The version is None if ConfigDB is unavailable. In that case, the matrix is built without node roles.
         if progress.cache_version is not None:
             with contextlib.suppress(ConfigDBSyncError):
                 nodes = reader.load_nodes(environment_id)
+        overridden_levels = {parse_level_path(override.level_path)[-1:] for override in progress.summaries}
+
+        def build_row(row: NodeRow) -> MatrixRow:
+            levels = addresses.resolve_node(row.node, row.fqdn)
+            return MatrixRow(
+                node=row.node,
+                fqdn=row.fqdn,
+                roles=nodes[row.node].roles if row.node in nodes else (),
+                level=None if levels is None else dict(levels),
+                statuses=_list_file_statuses(decision, matrix, row),
+                states=states_by_node[row.node],
+                run=row.run,
+                run_started_at=row.time,
+                run_failed=row.failed,
+                overridden=bool(levels and levels[-1:] in overridden_levels),
+                problems=[NodeProblemItem(data_source=item.data_source, message=item.message) for item in row.problems],
+            )
+
+        rows = sorted(map(build_row, matrix.rows), key=lambda row: _rank_by_urgency(row, node_states[row.node]))
         return EnvironmentFiles(
             owners,
-            matrix,
-            addresses,
-            states_by_node,
-            statuses_by_node,
-            {node.id: node.roles for node in nodes.values()},
-            _find_overridden_ids(matrix.rows, progress.summaries, addresses),
-            _count_documents(statuses_by_node.values()),
+            matrix.data_sources,
+            {row.node: row for row in rows},
+            _count_documents(rows),
             count_states(states for files in states_by_node.values() for states in files),
             node_states,
             count_states(node_states.values()),
@@ -207,33 +217,6 @@ def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False)
         )
 
     return reader.history.cache.get_or_compute(("files", environment_id), cache_version, build)
-
-
-def build_matrix_rows(rows: Sequence[NodeRow], files: EnvironmentFiles) -> list[MatrixRow]:
-    """Return the rows of the node status table, one per node."""
-
-    def resolve_level(row: NodeRow) -> dict[str, str] | None:
-        levels = files.addresses.resolve_node(row.node, row.fqdn)
-        return None if levels is None else dict(levels)
-
-    return [
-        MatrixRow(
-            node=row.node,
-            fqdn=row.fqdn,
-            roles=files.roles_by_node.get(row.node, ()),
-            level=resolve_level(row),
-            statuses=files.statuses_by_node[row.node],
-            states=files.states_by_node[row.node],
-            run=row.run,
-            run_started_at=row.time,
-            run_failed=row.failed,
-            overridden=row.node in files.overridden_ids,
-            problems=[
-                NodeProblemItem(data_source=problem.data_source, message=problem.message) for problem in row.problems
-            ],
-        )
-        for row in rows
-    ]
 
 
 def _build_matrix_column(name: str, owner: SourceOwner | None) -> MatrixColumn:
@@ -249,30 +232,20 @@ def _build_matrix_column(name: str, owner: SourceOwner | None) -> MatrixColumn:
     )
 
 
-def _count_documents(rows: Iterable[FileStatuses]) -> dict[str, int]:
+def _count_documents(rows: Iterable[MatrixRow]) -> dict[str, int]:
     """Return the number of documents in each status, most urgent first."""
-    counts = Counter(status for row in rows for status in row)
+    counts = Counter(status for row in rows for status in row.statuses)
     return {"ERROR": counts["ERROR"], "BUILD": counts["BUILD"], "ACTIVE": counts["ACTIVE"]}
 
 
-def _find_overridden_ids(
-    rows: Iterable[NodeRow], overrides: Iterable[OverrideSummary], addresses: Addresses
-) -> set[str]:
-    """Return the IDs of the nodes that have overrides at the node level."""
-    overridden_levels = {parse_level_path(override.level_path)[-1:] for override in overrides}
-    levels_by_node = {row.node: addresses.resolve_node(row.node, row.fqdn) for row in rows if overridden_levels}
-    return {node_id for node_id, levels in levels_by_node.items() if levels and levels[-1:] in overridden_levels}
-
-
-def _list_file_statuses(decision: StatusDecision, matrix: SyncMatrix, row: NodeRow) -> FileStatuses:
+def _list_file_statuses(decision: StatusDecision, matrix: SyncMatrix, row: NodeRow) -> tuple[StatusName | None, ...]:
     files = zip(matrix.data_sources, row.states, strict=True)
     return tuple(format_status(decision.get_file_status(row.node, *file)[0]) for file in files)
 
 
-def _rank_node_by_urgency(row: NodeRow, files: EnvironmentFiles) -> tuple[bool, ...]:
+def _rank_by_urgency(row: MatrixRow, states: set[State]) -> tuple[bool, ...]:
     """Return a sort key that lists failed nodes first, then pending, drifted, synced and overridden nodes."""
-    states = files.node_states[row.node]
     return (
         *(state not in states for state in (State.FAILED, State.PENDING, State.DRIFTED, State.SYNCED)),
-        row.node not in files.overridden_ids,
+        not row.overridden,
     )

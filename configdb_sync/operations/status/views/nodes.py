@@ -18,7 +18,7 @@ from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.file_states import list_deployments
 from configdb_sync.operations.status.parameters import LookupQuery
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.views.matrix import NodeProblemItem, build_matrix_rows, read_files
+from configdb_sync.operations.status.views.matrix import MatrixRow, NodeProblemItem, read_files
 from configdb_sync.operations.status.views.node_changes import (
     MAX_CHANGES,
     NodeChangeItem,
@@ -77,14 +77,13 @@ class LookupView(Explanation, frozen=True, kw_only=True):
 def get_node(reader: StatusReader, environment_id: int, node_id: str) -> NodeView:
     """Return a node with its files, overrides, findings and recent changes."""
     files = read_files(reader, environment_id)
-    stored_row = next((row for row in files.matrix.rows if row.node == node_id), None)
-    if stored_row is None:
+    row = files.rows.get(node_id)
+    if row is None:
         raise StatusNotFoundError(f"node not found in environment {environment_id}")
-    (row,) = build_matrix_rows([stored_row], files)
     owners = files.owners
     file_items = [
         NodeFileItem(data_source=name, tenant=owners[name].tenant if name in owners else None, states=states)
-        for name, states in zip(files.matrix.data_sources, row.states, strict=True)
+        for name, states in zip(files.data_sources, row.states, strict=True)
         if states
     ]
     node = reader.load_nodes(environment_id).get(node_id)
@@ -96,7 +95,7 @@ def get_node(reader: StatusReader, environment_id: int, node_id: str) -> NodeVie
     findings = [finding for finding in reader.findings.list_open(environment_id) if finding.node == node_id]
     edits = overview.list_uploaded_edits(reader.findings, environment_id)
     return NodeView(
-        **msgspec.structs.asdict(build_node_item(stored_row, node)),
+        **msgspec.structs.asdict(build_node_item(row, node)),
         environment=environment_id,
         level=row.level,
         run=row.run,
@@ -118,7 +117,7 @@ def look_up_key(reader: StatusReader, environment_id: int, query: LookupQuery) -
     return LookupView(**msgspec.structs.asdict(explanation), environment=environment_id)
 
 
-def build_node_item(row: NodeRow, node: Node | None) -> NodeItem:
+def build_node_item(row: NodeRow | MatrixRow, node: Node | None) -> NodeItem:
     """Return the API representation of a node.
 
     ``node`` provides the name and roles. It is None if the node is not stored in ConfigDB.
