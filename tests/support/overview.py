@@ -23,9 +23,7 @@ def open_status_reader(cloud: Cloud) -> Iterator[StatusReader]:
     session = cloud.env.session
     with closing(session.open_registry()) as registry, session.open_client() as client:
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
-        yield StatusReader(
-            registry, history, ServiceApi(session, lambda: client), clock=session.clock, always_wait=True
-        )
+        yield StatusReader(registry, history, ServiceApi(session, lambda: client), always_wait=True)
 
 
 def assert_overview_is_sum_of_nodes(

@@ -13,7 +13,6 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.store.records import load_edited_keys
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.model import Finding
-from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.reader import StatusReader
@@ -105,14 +104,12 @@ def build_export(
 
     Raises ``SettingsError`` if the environment has no status, for example because it was never synced.
     """
-    reader = StatusReader(
-        registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), clock=history.clock, always_wait=True
-    )
+    reader = StatusReader(registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), always_wait=True)
     environments = list_environments(reader, NumberedPageQuery(limit=_NO_LIMIT)).environments
-    deleted_ids = FindingStore(registry.database, history.clock).list_deleted()
+    deleted_ids = history.findings.list_deleted()
     obstacles = [
         obstacle
-        for obstacle in _iter_obstacles(registry, RunStore(registry.database, history.clock))
+        for obstacle in _iter_obstacles(registry, history.runs)
         if environment_id in {None, obstacle.environment} and obstacle.environment not in deleted_ids
     ]
     if environment_id is not None:

@@ -61,7 +61,7 @@ def read_progress(reader: StatusReader, matrix: SyncMatrix, matrix_version: obje
         rule_set = OverrideStorage.open(reader.documents.get_client(), environment_id).read_rules()
         cache_version = (
             matrix_version,
-            reader.clock.monotonic() // _UNLISTED_CACHE_SECONDS if summaries is None else summaries,
+            reader.history.clock.monotonic() // _UNLISTED_CACHE_SECONDS if summaries is None else summaries,
             rule_set.revision,
             rule_set.holds,
             TrackedNodeStore(reader.history.database, environment_id).read_stamp(),
@@ -94,7 +94,7 @@ def _list_summaries(reader: StatusReader, environment_id: int, *, is_large: bool
     try:
         if not is_large:
             return fetch()
-        period = reader.clock.monotonic() // _SUMMARY_CACHE_SECONDS
+        period = reader.history.clock.monotonic() // _SUMMARY_CACHE_SECONDS
         return reader.history.progress_cache.get_or_compute(("summaries", environment_id), period, fetch)
     except UnsupportedError:
         return None

@@ -11,10 +11,10 @@ from collections.abc import Iterator, Sequence
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.runs import RUNNING, RunStore
+from configdb_sync.infrastructure.store.runs import RUNNING
 from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedNodeStore
 from configdb_sync.operations.findings.model import Finding, FindingKind
-from configdb_sync.operations.findings.store import DELETED, SKIPPED, FindingStore, WatchRound
+from configdb_sync.operations.findings.store import DELETED, SKIPPED, WatchRound
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.overview import summarize_nodes
 from configdb_sync.operations.status.publisher import try_publish_status
@@ -77,27 +77,26 @@ def render_gauges(database: Database, clock: Clock) -> bytes:
 
 def _iter_samples(database: Database, clock: Clock) -> Iterator[tuple[str, list[str], float]]:
     """Yield ``(gauge name, label values, value)`` for every gauge of every environment."""
-    finding_store, run_store = FindingStore(database, clock), RunStore(database, clock)
+    history = StatusHistory(database, clock)
     registry = Registry(database)
-    rounds_by_environment = finding_store.read_rounds()
-    deleted_environments = finding_store.list_deleted()
-    for environment_id in sorted({*run_store.list_environments(), *rounds_by_environment}):
+    rounds_by_environment = history.findings.read_rounds()
+    deleted_environments = history.findings.list_deleted()
+    for environment_id in sorted({*history.runs.list_environments(), *rounds_by_environment}):
         home_tenant = registry.find_home_tenant(environment_id)
         labels = [str(environment_id), "" if home_tenant is None else home_tenant.id]
-        history = StatusHistory(database, clock)
         yield from _iter_status_samples(history, environment_id, labels)
         if environment_id in deleted_environments:
             if deleted_environments[environment_id] == DELETED:
                 yield "findings", [*labels, FindingKind.ENVIRONMENT_DELETED.value], 1
             continue
         # Two runs are enough to find a finished run, because only the newest run can still be in progress.
-        recent_runs = run_store.list_recent(environment_id, limit=2)
+        recent_runs = history.runs.list_recent(environment_id, limit=2)
         last_run = next((run for run in recent_runs if run.outcome != RUNNING), None)
         if last_run is not None:
             yield "last_run_timestamp_seconds", labels, last_run.started.timestamp()
             yield "last_run_success", labels, float(last_run.outcome == ExitCode.OK.name)
-            yield "last_run_nodes_failed", labels, run_store.count_failed_nodes([last_run.id]).get(last_run.id, 0)
-        findings = finding_store.list_open(environment_id)
+            yield "last_run_nodes_failed", labels, history.runs.count_failed_nodes([last_run.id]).get(last_run.id, 0)
+        findings = history.findings.list_open(environment_id)
         matrix, _ = read_node_matrix(
             history, registry.read_owned_definition_ids(environment_id), environment_id, findings
         )

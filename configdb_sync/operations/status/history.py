@@ -4,7 +4,7 @@ import threading
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any
+from typing import Any, cast
 
 from cachetools import LRUCache
 
@@ -15,31 +15,27 @@ from configdb_sync.core.inventory.storage import load_addresses
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.operations.findings.store import FindingStore
 
-
-@dataclass(frozen=True)
-class _CacheEntry:
-    version: object
-    value: Any
+_NOT_CACHED = sentinel("_NOT_CACHED")
 
 
 class VersionedCache:
     """A thread-safe LRU cache that recomputes an entry when the caller passes a different version."""
 
     def __init__(self, max_entries: int = 64) -> None:
-        self._entries: LRUCache[Hashable, _CacheEntry] = LRUCache(max_entries)
+        self._entries: LRUCache[Hashable, tuple[object, Any]] = LRUCache(max_entries)
         self._lock = threading.Lock()
 
     def get_or_compute[T](self, key: Hashable, version: object, compute: Callable[[], T]) -> T:
         """Return the cached value for ``key``. If it is missing or has another version, compute and store it first."""
         with self._lock:
-            entry = self._entries.get(key)
-        if entry is None or entry.version != version:
-            entry = _CacheEntry(version, compute())
+            cached_version, value = self._entries.get(key, (_NOT_CACHED, None))
+        if cached_version != version:
+            value = compute()
             with self._lock:
-                self._entries[key] = entry
-        value: T = entry.value
-        return value
+                self._entries[key] = version, value
+        return cast("T", value)
 
     def discard(self, key: Hashable) -> None:
         """Remove an entry, if it exists."""
@@ -62,6 +58,11 @@ class StatusHistory:
     def runs(self) -> RunStore:
         """The recorded runs."""
         return RunStore(self.database, self.clock)
+
+    @property
+    def findings(self) -> FindingStore:
+        """The stored findings."""
+        return FindingStore(self.database, self.clock)
 
     def get_addresses(
         self, environment_id: int, get_client: Callable[[], ConfigDBClient], cache_version: object

@@ -13,7 +13,7 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.sync_states import read_unchecked_ids
-from configdb_sync.operations.findings.store import FORGOTTEN, FindingStore
+from configdb_sync.operations.findings.store import FORGOTTEN
 from configdb_sync.operations.status.decision import EnvironmentFacts, StatusDecision, decide_status
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.queries import read_node_matrix
@@ -26,7 +26,7 @@ _MAX_WRITES = 3
 
 def read_decision(history: StatusHistory, environment_id: int) -> StatusDecision:
     """Return the current status of an environment's data sources and files. It is cached until the facts change."""
-    database, store = history.database, FindingStore(history.database, history.clock)
+    database, store = history.database, history.findings
     owned_sources = frozenset(Registry(database).read_owned_definition_ids(environment_id))
     watch_round = store.read_rounds().get(environment_id)
     if watch_round is not None and watch_round.outcome == FORGOTTEN:

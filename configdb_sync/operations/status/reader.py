@@ -6,12 +6,10 @@ The *node matrix* is a table of sync states with a row for each node and a colum
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from configdb_sync.basics.common.clock import Clock, SystemClock
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import NotFoundError
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix
 from configdb_sync.operations.findings.model import Finding
-from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status import queries
 from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.errors import StatusNotFoundError
@@ -40,13 +38,7 @@ class StatusReader:
     documents: DocumentReader
     drivers: DriverChain | None = None
     limits: PageLimits = field(default_factory=PageLimits)
-    clock: Clock = field(default_factory=SystemClock)
     always_wait: bool = False
-
-    @property
-    def findings(self) -> FindingStore:
-        """The stored findings."""
-        return FindingStore(self.history.database, self.clock)
 
     def read_matrix(
         self, environment_id: int, findings: Sequence[Finding] | None = None
@@ -56,7 +48,7 @@ class StatusReader:
         If the open findings are already loaded, pass them as ``findings`` to avoid another query.
         """
         if findings is None:
-            findings = self.findings.list_open(environment_id)
+            findings = self.history.findings.list_open(environment_id)
         owners = self.registry.read_owners(environment_id)
         matrix, cache_version = queries.read_node_matrix(self.history, owners, environment_id, findings)
         if not matrix.data_sources and matrix.latest_run is None:

@@ -78,7 +78,7 @@ def cloud(tmp_path: Path) -> Iterator[WatchedCloud]:
     session = replace(session, clock=clock)
     with closing(session.open_registry()) as registry, session.open_client() as client:
         history = StatusHistory(registry.database, clock, session.settings.levels)
-        reader = StatusReader(registry, history, ServiceApi(session, lambda: client), clock=clock)
+        reader = StatusReader(registry, history, ServiceApi(session, lambda: client))
         yield WatchedCloud(cli, nodes, clock, reader)
 
 

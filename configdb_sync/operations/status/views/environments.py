@@ -85,7 +85,7 @@ def list_environments(reader: StatusReader, query: NumberedPageQuery, only_id: i
         reader.refresh_status(environment.environment_id)
     page = reader.registry.read(list_page)
     last_runs = read_last_runs(reader, [environment.environment_id for environment in page.items])
-    deleted = reader.findings.list_deleted()
+    deleted = reader.history.findings.list_deleted()
     environments = [
         _build_environment_status(
             reader,
@@ -106,8 +106,8 @@ def _build_environment_status(
 ) -> EnvironmentStatus:
     """Return the stored status of an environment, which is labeled DELETED if Fuel has deleted it."""
     environment_id = environment.environment_id
-    findings = reader.findings.list_open(environment_id)
-    edits = overview.list_uploaded_edits(reader.findings, environment_id)
+    findings = reader.history.findings.list_open(environment_id)
+    edits = overview.list_uploaded_edits(reader.history.findings, environment_id)
     _, matrix, cache_version = reader.read_matrix(environment_id, findings)
     nodes = reader.history.cache.get_or_compute(
         ("summary", environment_id),

@@ -42,15 +42,15 @@ def list_findings(
     problem that affects a thousand nodes then does not push the other findings off the first page.
     """
     owners = reader.registry.read_owners(environment_id)
-    last_round = reader.findings.read_rounds().get(environment_id)
+    last_round = reader.history.findings.read_rounds().get(environment_id)
     if not owners and last_round is None:
         reader.check_environment_exists(environment_id)
-    findings = _filter_findings(reader.findings.list_open(environment_id), query.text)
+    findings = _filter_findings(reader.history.findings.list_open(environment_id), query.text)
     limit = reader.limits.select_page_size(query.limit)
     groups = group_findings(findings) if by_cause else [[finding] for finding in findings]
     page = paginate(groups, query.marker, limit, lambda group: _format_finding_marker(group[0]))
-    since = reader.clock.now() - overview.RECENT_PERIOD
-    resolved_findings = reader.findings.list_resolved_since(since, environment_id)
+    since = reader.history.clock.now() - overview.RECENT_PERIOD
+    resolved_findings = reader.history.findings.list_resolved_since(since, environment_id)
     return FindingPage(
         environment=environment_id,
         count=len(findings),

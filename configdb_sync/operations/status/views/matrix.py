@@ -150,7 +150,7 @@ def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) ->
     nodes, next_marker = reader.history.cache.get_or_compute(
         ("nodes", environment_id, limit, query), files.cache_version, select_page
     )
-    edited_ids = {edit.node for edit in overview.list_uploaded_edits(reader.findings, environment_id)}
+    edited_ids = {edit.node for edit in overview.list_uploaded_edits(reader.history.findings, environment_id)}
     view = MatrixView(
         environment=environment_id,
         node_count=len(files.rows),
@@ -169,7 +169,7 @@ def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) ->
 
 def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False) -> EnvironmentFiles:
     """Return the states of an environment's files. With ``wait``, wait until a large environment has been read."""
-    findings = reader.findings.list_open(environment_id)
+    findings = reader.history.findings.list_open(environment_id)
     owners, matrix, matrix_version = reader.read_matrix(environment_id, findings)
     progress = read_progress(reader, matrix, matrix_version, wait=wait or reader.always_wait)
     addresses = reader.history.get_addresses(environment_id, reader.documents.get_client, matrix_version)

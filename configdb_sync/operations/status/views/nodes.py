@@ -92,8 +92,8 @@ def get_node(reader: StatusReader, environment_id: int, node_id: str) -> NodeVie
         statuses = reader.documents.list_overrides(environment_id, expiring=None, node=node_id)
         overrides = [build_override_item(status, owners) for status in statuses if status.nodes]
         changes = _list_node_changes(reader, environment_id, node, file_items)
-    findings = [finding for finding in reader.findings.list_open(environment_id) if finding.node == node_id]
-    edits = overview.list_uploaded_edits(reader.findings, environment_id)
+    findings = [finding for finding in reader.history.findings.list_open(environment_id) if finding.node == node_id]
+    edits = overview.list_uploaded_edits(reader.history.findings, environment_id)
     return NodeView(
         **msgspec.structs.asdict(build_node_item(row, node)),
         environment=environment_id,
