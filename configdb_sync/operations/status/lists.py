@@ -3,6 +3,7 @@
 import json
 from collections.abc import Callable, Iterable, Sequence
 
+from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.tenants.parameters import Query
 from configdb_sync.tenants.queries import Page, build_page
 from configdb_sync.tenants.urls import build_next_url
@@ -25,7 +26,10 @@ def paginate[T](items: Sequence[T], marker: str | None, limit: int, get_marker: 
     return build_page(items[start:], limit, get_marker)
 
 
-def build_next_page_url(url: str, query: Query, marker: str | None) -> str | None:
-    """Return the URL of the page after ``marker`` with the same parameters, or None if there is no such page."""
+def build_next_page_url(environment_id: int, path: str, query: Query, marker: str | None) -> str | None:
+    """Return the URL of the page after ``marker`` with the same parameters, or None if there is no such page.
+
+    ``path`` is relative to the environment's URL.
+    """
     parameters = {name: value for name, value in query.to_parameters().items() if name != "marker"}
-    return build_next_url(url, marker, **parameters)
+    return build_next_url(f"{build_environment_url(environment_id)}/{path}", marker, **parameters)

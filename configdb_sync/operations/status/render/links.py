@@ -27,29 +27,13 @@ class Links:
         """Return the URL of a node."""
         return self._build_subpage_url(environment_id, f"nodes/{percent_encode(node_id)}")
 
-    def search(self, environment_id: int) -> str:
-        """Return the URL of the search over an environment's nodes."""
-        return self._build_subpage_url(environment_id, "search")
-
-    def runs(self, environment_id: int) -> str:
-        """Return the URL of an environment's runs."""
-        return self._build_subpage_url(environment_id, "runs")
-
     def run(self, environment_id: int, run_id: str) -> str | None:
         """Return the URL of a run."""
         return self._build_subpage_url(environment_id, f"runs/{percent_encode(run_id)}")
 
-    def overrides(self, environment_id: int) -> str:
-        """Return the URL of an environment's overrides."""
-        return self._build_subpage_url(environment_id, "overrides")
-
     def findings(self, environment_id: int) -> str:
         """Return the URL of an environment's findings."""
         return self._build_subpage_url(environment_id, "findings")
-
-    def lookup(self, environment_id: int) -> str:
-        """Return the URL of the lookup form."""
-        return self._build_subpage_url(environment_id, "lookup")
 
     def data_source(self, environment_id: int, name: str) -> str | None:
         """Return the base URL of a data source. The caller appends ``level_separator`` and a level."""
@@ -82,15 +66,9 @@ def build_navigation(environment_id: int | None, name: str | None = None) -> Nav
     site = {"Environments": ROOT_URL, "Tenants": f"{ROOT_URL}/tenants", "Audit trail": f"{ROOT_URL}/audit"}
     if environment_id is None:
         return Navigation(site)
-    links = Links()
-    urls = {
-        "Nodes": links.environment(environment_id),
-        "Overrides": links.overrides(environment_id),
-        "Findings": links.findings(environment_id),
-        "Runs": links.runs(environment_id),
-        "Lookup": links.lookup(environment_id),
-    }
-    return Navigation(site, urls, format_environment_title(environment_id, name), links.search(environment_id))
+    url = Links().environment(environment_id)
+    urls = {"Nodes": url} | {label: f"{url}/{label.lower()}" for label in ("Overrides", "Findings", "Runs", "Lookup")}
+    return Navigation(site, urls, format_environment_title(environment_id, name), f"{url}/search")
 
 
 def format_level(level: Mapping[str, str]) -> str:

@@ -41,10 +41,6 @@ class FileLinks(Links):
         """Return the anchor of an environment."""
         return f"#e-{environment_id}"
 
-    def runs(self, environment_id: int) -> str:
-        """Return the anchor of an environment's runs."""
-        return f"#r-{environment_id}"
-
     def run(self, environment_id: int, run_id: str) -> str | None:
         """Return None, because the file has no section for a single run."""
         del environment_id, run_id

@@ -22,11 +22,11 @@ from configdb_sync.operations.status.lists import build_next_page_url, format_ma
 from configdb_sync.operations.status.parameters import DocumentQuery
 from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.urls import build_document_url
 from configdb_sync.tenants.parameters import parse_level
 from configdb_sync.tenants.queries import Page, SourceOwner, build_document_address, build_page
 from configdb_sync.tenants.representations import Body, Count, DataSourceView, build_data_source_view
 from configdb_sync.tenants.status import format_status
+from configdb_sync.tenants.urls import quote_path
 
 MAX_LISTED_CHANGES = 200
 """The maximum number of changes to list for a document version. Additional changes are only counted."""
@@ -107,7 +107,7 @@ def get_layers(reader: StatusReader, environment_id: int, data_source: str, quer
         key_count=len(all_leaves),
         overridden_count=sum(leaf.is_overridden for leaf in all_leaves),
         leaves=[build_leaf_item(leaf, masker) for _, leaf in page.items],
-        leaves_next=build_next_page_url(build_document_url(environment_id, data_source), query, page.marker),
+        leaves_next=build_next_page_url(environment_id, f"resources/{quote_path(data_source)}", query, page.marker),
     )
 
 
@@ -135,7 +135,7 @@ def get_history(reader: StatusReader, environment_id: int, data_source: str, que
         level=dict(address.levels),
         kind=query.kind,
         versions=list(page.items),
-        versions_next=build_next_page_url(build_document_url(environment_id, data_source), query, page.marker),
+        versions_next=build_next_page_url(environment_id, f"resources/{quote_path(data_source)}", query, page.marker),
     )
 
 

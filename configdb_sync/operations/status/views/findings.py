@@ -9,7 +9,6 @@ from configdb_sync.operations.status import overview
 from configdb_sync.operations.status.lists import any_field_contains, build_next_page_url, format_marker, paginate
 from configdb_sync.operations.status.parameters import SearchQuery
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.tenants.representations import Body, Count
 
 
@@ -56,7 +55,7 @@ def list_findings(
         count=len(findings),
         last_round=None if last_round is None else _build_round_item(last_round),
         findings=[finding for group in page.items for finding in group],
-        findings_next=build_next_page_url(f"{build_environment_url(environment_id)}/findings", query, page.marker),
+        findings_next=build_next_page_url(environment_id, "findings", query, page.marker),
         resolved=resolved_findings,
     )
 

@@ -24,7 +24,6 @@ from configdb_sync.operations.status.lists import any_field_contains, build_next
 from configdb_sync.operations.status.parameters import MatrixQuery
 from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.operations.status.views.runs import RunItem, read_last_runs
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.queries import SourceOwner
@@ -162,7 +161,7 @@ def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) ->
         last_run=read_last_runs(reader, [environment_id]).get(environment_id),
         data_sources=[_build_matrix_column(name, files.owners.get(name)) for name in files.data_sources],
         nodes=nodes,
-        nodes_next=build_next_page_url(f"{build_environment_url(environment_id)}/matrix", query, next_marker),
+        nodes_next=build_next_page_url(environment_id, "matrix", query, next_marker),
     )
     return MatrixResult(view, is_fresh, (files.cache_version, limit, query))
 

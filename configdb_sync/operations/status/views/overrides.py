@@ -19,7 +19,6 @@ from configdb_sync.errors import NotFoundError
 from configdb_sync.operations.status.lists import any_field_contains, build_next_page_url, format_marker, paginate
 from configdb_sync.operations.status.parameters import OverridesQuery
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.operations.status.views.matrix import EnvironmentFiles, read_files
 from configdb_sync.tenants.queries import SourceOwner
 from configdb_sync.tenants.representations import Body, Count
@@ -96,7 +95,7 @@ def list_overrides(reader: StatusReader, environment_id: int, query: OverridesQu
         overrides=list(page.items),
         removed=[item for item in removed if _matches_removed_override(item, query)],
         changes=changes,
-        overrides_next=build_next_page_url(f"{build_environment_url(environment_id)}/overrides", query, page.marker),
+        overrides_next=build_next_page_url(environment_id, "overrides", query, page.marker),
     )
 
 

@@ -89,7 +89,7 @@ def list_runs(reader: StatusReader, environment_id: int, query: NumberedPageQuer
         reader.check_environment_exists(environment_id)
     return RunPage(
         runs=_build_run_items(reader, page.items),
-        runs_next=build_next_page_url(f"{build_environment_url(environment_id)}/runs", query, page.marker),
+        runs_next=build_next_page_url(environment_id, "runs", query, page.marker),
     )
 
 

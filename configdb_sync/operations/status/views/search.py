@@ -10,7 +10,6 @@ from configdb_sync.errors import NotFoundError, SettingsError
 from configdb_sync.operations.status.lists import any_field_contains, build_next_page_url, format_marker, paginate
 from configdb_sync.operations.status.parameters import FindQuery
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.urls import build_environment_url
 from configdb_sync.operations.status.views.nodes import NodeItem, build_node_item
 from configdb_sync.tenants.representations import Body, Count
 
@@ -79,7 +78,7 @@ def search_environment(reader: StatusReader, environment_id: int, query: FindQue
         nodes=nodes[:_MAX_FOUND_NODES],
         key_count=len(matches),
         keys=list(page.items),
-        keys_next=build_next_page_url(f"{build_environment_url(environment_id)}/search", query, page.marker),
+        keys_next=build_next_page_url(environment_id, "search", query, page.marker),
         notes=[add_environment(note, environment_id) for note in notes],
     )
 
