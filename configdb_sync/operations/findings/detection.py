@@ -14,7 +14,7 @@ from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
-from configdb_sync.basics.common.wording import describe_outage, format_names, format_node_ids, sanitize_line
+from configdb_sync.basics.common.wording import format_names, format_node_ids, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.model.expiry import format_time
@@ -241,17 +241,6 @@ def index_lost_keys(findings: Iterable[Finding]) -> dict[tuple[str, str], Findin
         for finding in findings
         if finding.kind is FindingKind.NOT_DEPLOYED and finding.node and finding.key
     }
-
-
-def collect_outage_findings(environment_id: int, stopped_services: Mapping[str, frozenset[str]]) -> list[Finding]:
-    """Return a finding for each node on which a rollout left services stopped.
-
-    ``stopped_services`` maps each node ID to the services that the health check reported as down.
-    """
-    return [
-        Finding(environment_id, FindingKind.SERVICE_DOWN, describe_outage(items), node=node_id, count=len(items))
-        for node_id, items in stopped_services.items()
-    ]
 
 
 def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncError | None = None) -> ExitCode:

@@ -13,6 +13,7 @@ from functools import cache
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.optional_steps import Step, describe_failures
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.common.wording import describe_outage
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.overrides.model.holds import HoldSummary
@@ -29,7 +30,6 @@ from configdb_sync.infrastructure.store.sync_states import clear_failures, save_
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.findings.detection import (
     abbreviate_names,
-    collect_outage_findings,
     find_failed,
     find_restored_overrides,
     find_undecided,
@@ -227,8 +227,11 @@ def record_option_edits(store: FindingStore, environment_id: int, edits: Iterabl
 
 def record_outages(store: FindingStore, journal: RolloutJournal) -> None:
     """Update the ``service-down`` findings to match the stopped services in the rollout journal."""
-    findings = collect_outage_findings(journal.environment_id, journal.load().stopped_services)
-    store.save(journal.environment_id, findings, lambda finding: finding.kind is FindingKind.SERVICE_DOWN)
+    findings = [
+        Finding(journal.environment_id, FindingKind.SERVICE_DOWN, describe_outage(items), node_id, count=len(items))
+        for node_id, items in journal.load().stopped_services.items()
+    ]
+    store.replace_kinds(journal.environment_id, {FindingKind.SERVICE_DOWN}, findings)
 
 
 def record_interrupted_batch(store: FindingStore, environment_id: int, open_batch: OpenBatch | None) -> None:
@@ -237,13 +240,11 @@ def record_interrupted_batch(store: FindingStore, environment_id: int, open_batc
     Any ``rollout-interrupted`` findings for other nodes are resolved. If no batch was interrupted, pass None to resolve
     them for all nodes.
     """
-    kind = FindingKind.ROLLOUT_INTERRUPTED
-    if open_batch is None:
-        store.resolve(environment_id, lambda finding: finding.kind is kind)
-        return
-    text = f"a rollout was interrupted: {open_batch.describe()}"
-    findings = [Finding(environment_id, kind, text, node=node_id) for node_id in open_batch.batch.node_ids]
-    store.save(environment_id, findings, lambda finding: finding.kind is kind)
+    kind, findings = FindingKind.ROLLOUT_INTERRUPTED, []
+    if open_batch is not None:
+        text = f"a rollout was interrupted: {open_batch.describe()}"
+        findings = [Finding(environment_id, kind, text, node=node_id) for node_id in open_batch.batch.node_ids]
+    store.replace_kinds(environment_id, {kind}, findings)
 
 
 def record_held_changes(store: FindingStore, environment_id: int, held: HoldSummary) -> None:
@@ -251,21 +252,16 @@ def record_held_changes(store: FindingStore, environment_id: int, held: HoldSumm
 
     If a change is no longer held, its finding is resolved.
     """
-    findings = collect_hold_findings(environment_id, held)
-    store.save(environment_id, findings, lambda finding: finding.kind in HOLD_KINDS)
+    store.replace_kinds(environment_id, HOLD_KINDS, collect_hold_findings(environment_id, held))
 
 
 def record_missed_stages(store: FindingStore, environment_id: int, text: str | None) -> None:
     """Record that the last deployment skipped a plugin stage. If ``text`` is None, resolve the finding."""
-    if text is None:
-        store.resolve(environment_id, lambda finding: finding.kind is FindingKind.STAGE_MISSED)
-        return
     advice = (
         "press Deploy Changes again so that Fuel runs all of the plugin's stages, and then run `configdb-sync deploy`"
     )
-    store.save(
-        environment_id, [Finding(environment_id, FindingKind.STAGE_MISSED, f"{text}; {advice}")], lambda _: False
-    )
+    findings = [] if text is None else [Finding(environment_id, FindingKind.STAGE_MISSED, f"{text}; {advice}")]
+    store.replace_kinds(environment_id, {FindingKind.STAGE_MISSED}, findings)
 
 
 def record_internal_errors(store: FindingStore, environment_id: int, failures: Mapping[Step, str]) -> None:
@@ -339,14 +335,12 @@ def _resolve_node_findings(store: FindingStore, environment_id: int, node_ids: C
 
 def record_plugin_state(store: FindingStore, environment_id: int, *, is_at_risk: bool) -> None:
     """Open or resolve the finding that overrides are at risk, because the plugin is disabled in Fuel."""
-    if not is_at_risk:
-        store.resolve(environment_id, lambda finding: finding.kind is FindingKind.PLUGIN_DISABLED)
-        return
     text = (
         "the plugin is disabled; tick ConfigDB synchronization in the environment's Settings, under Other, and press"
         " Deploy Changes"
     )
-    store.save(environment_id, [Finding(environment_id, FindingKind.PLUGIN_DISABLED, text)], lambda _: False)
+    findings = [Finding(environment_id, FindingKind.PLUGIN_DISABLED, text)] if is_at_risk else []
+    store.replace_kinds(environment_id, {FindingKind.PLUGIN_DISABLED}, findings)
 
 
 def record_deletion(store: FindingStore, environment_id: int, *, forget: bool = False) -> None:

@@ -7,7 +7,7 @@ After a downgrade, the database may contain finding kinds from a newer release. 
 rows, so they are intact after the next upgrade, and adding a kind does not require a migration.
 """
 
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from itertools import batched
@@ -110,6 +110,11 @@ class FindingStore:
         """Resolve the open findings for which ``should_resolve`` returns true. Writes nothing if there are none."""
         if any(map(should_resolve, self.list_open(environment_id))):
             self.save(environment_id, (), should_resolve)
+
+    def replace_kinds(self, environment_id: int, kinds: Collection[FindingKind], findings: Sequence[Finding]) -> None:
+        """Make ``findings`` the only open findings of these kinds."""
+        if findings or any(finding.kind in kinds for finding in self.list_open(environment_id)):
+            self.save(environment_id, findings, lambda finding: finding.kind in kinds)
 
     def delete_events(self, environment_id: int, node_ids: Collection[str]) -> None:
         """Delete the findings that record past events on these nodes, such as uploaded edits."""
