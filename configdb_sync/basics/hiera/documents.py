@@ -7,7 +7,7 @@ import re
 import threading
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping
-from functools import cache
+from functools import cache, cached_property
 
 from configdb_sync.basics.common.blocks import dump_member
 from configdb_sync.basics.common.jsonvalues import Json, combine_digests, join_members
@@ -37,8 +37,6 @@ type _EntriesAndWarnings = tuple[dict[str, KeyEntry], list[str]]
 class HieraDocument:
     """The immutable content of one file. Its values are shared with other documents and must not be modified."""
 
-    __slots__ = ("_digest", "_entries", "marker", "raw", "reader", "values", "warnings")
-
     def __init__(self, raw: bytes, entries: dict[str, KeyEntry], warnings: Iterable[str], reader: HieraReader) -> None:
         self.raw = raw
         self.marker = read_marker(raw)
@@ -46,19 +44,16 @@ class HieraDocument:
         self.warnings = tuple(warnings)
         self._entries = entries
         self.reader = reader
-        self._digest: str | None = None
 
     @property
     def key_digests(self) -> Mapping[str, str]:
         """The digest of each top-level value, by key, as computed by ``jsonvalues.hash_value``."""
         return {key: entry.digest for key, entry in self._entries.items()}
 
-    @property
+    @cached_property
     def digest(self) -> str:
         """The digest of the whole document, as computed by ``jsonvalues.hash_document``."""
-        if self._digest is None:
-            self._digest = combine_digests((key, entry.digest) for key, entry in self._entries.items())
-        return self._digest
+        return combine_digests(self.key_digests.items())
 
     def to_json_bytes(self, values: Mapping[str, Json] | None = None) -> bytes:
         """Serialize the file's values as compact ASCII JSON, like ``jsonvalues.dumps``.

@@ -2,6 +2,7 @@
 
 from base64 import b64decode
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -234,10 +235,8 @@ def _resolve_value_and_record_anchor(event: Any, scalar_cache: ScalarCache, valu
         return values_by_anchor.get(event.anchor, _NOT_A_VALID_SCALAR)
     value: Any = _NOT_A_VALID_SCALAR
     if isinstance(event, SCALAR):
-        try:
+        with suppress(ScalarError):
             value = resolve_scalar_event(event, scalar_cache)
-        except ScalarError:
-            value = _NOT_A_VALID_SCALAR
     if event.anchor is not None:
         values_by_anchor[event.anchor] = value
     return value

@@ -114,8 +114,8 @@ def _resolve_keyword(text: str) -> Scalar:
 def _resolve_symbol_time_or_number(text: str) -> Scalar:
     if text[0] == ":":
         return _resolve_symbol(text)
-    if TIME.fullmatch(text):
-        return parse_time(text) or text
+    if match := TIME.fullmatch(text):
+        return _parse_time(match) or text
     if DATE.fullmatch(text):
         return parse_date(text) or text
     return _resolve_number(text)
@@ -193,13 +193,9 @@ def _parse_base60[Number: (int, float)](
 
 DATE = re.compile(r"[0-9]{4}-(?:1[012]|0[0-9]|[0-9])-(?:[12][0-9]|3[01]|0[0-9]|[0-9])")
 TIME = re.compile(
-    r"-?[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}(?:[Tt]|[ \t]+)[0-9]{1,2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]*)?"
-    r"(?:[ \t]*(?:Z|[-+][0-9]{1,2}:?(?:[0-9]{2})?))?"
-)
-_TIME_FIELDS = re.compile(
-    r"(?P<year>-?[0-9]{4})-(?P<month>[0-9]+)-(?P<day>[0-9]+)[Tt \t]+"
-    r"(?P<hour>[0-9]+):(?P<minute>[0-9]+):(?P<second>[0-9]+)"
-    r"(?:\.(?P<fraction>[0-9]*))?[ \t]*(?P<zone>.*)"
+    r"(?P<year>-?[0-9]{4})-(?P<month>[0-9]{1,2})-(?P<day>[0-9]{1,2})(?:[Tt]|[ \t]+)"
+    r"(?P<hour>[0-9]{1,2}):(?P<minute>[0-9]{2}):(?P<second>[0-9]{2})(?:\.(?P<fraction>[0-9]*))?"
+    r"(?:[ \t]*(?P<zone>Z|[-+][0-9]{1,2}:?(?:[0-9]{2})?))?"
 )
 _ZONE = re.compile(r"([-+][0-9]{1,2}):?([0-9]{1,2})?")
 _JULIAN_END, _GREGORIAN_START = (1582, 10, 5), (1582, 10, 15)
@@ -225,8 +221,8 @@ def parse_date(text: str) -> RubyScalar | None:
     return RubyScalar("date", f"{year:04}-{month:02}-{day:02}")
 
 
-def parse_time(text: str) -> RubyScalar | None:
-    """Parse a string that matches ``TIME``. Return None if Ruby would not treat it as a time.
+def _parse_time(match: re.Match[str]) -> RubyScalar | None:
+    """Convert a match of ``TIME``. Return None if Ruby would not treat it as a time.
 
     As in Ruby, days past the end of the month, hour 24 and second 60 roll over. For example, April 31 becomes May 1.
 
@@ -235,10 +231,7 @@ def parse_time(text: str) -> RubyScalar | None:
     * The string has both a UTC offset and a day past the end of the month, such as April 31.
     * The year is outside the ISO range of 1 to 9999.
     """
-    match = _TIME_FIELDS.fullmatch(text)
-    if match is None:
-        return None
-    utc_offset = _normalize_offset(match["zone"])
+    utc_offset = _normalize_offset(match["zone"] or "")
     time_fields = [int(match[name]) for name in _TIME_PARTS]
     timestamp = _build_datetime(*time_fields)
     if utc_offset is None or timestamp is None:
