@@ -17,16 +17,17 @@ SEGMENTS = st.text(st.characters(codec="utf-8", exclude_characters="/\0"), min_s
 
 
 def test_links_match_their_routes() -> None:
-    links = Links()
+    links, menu = Links(), build_navigation(16)
     for url, handler in (
         (links.environment(16), pages.show_matrix),
         (links.node(16, "a b"), pages.show_node),
-        (links.search(16), pages.search),
-        (links.runs(16), pages.list_runs),
+        (menu.search_url, pages.search),
+        (menu.environment["Runs"], pages.list_runs),
         (links.run(16, RUN_ID), pages.show_run),
-        (links.overrides(16), pages.list_overrides),
+        (menu.environment["Overrides"], pages.list_overrides),
         (links.findings(16), pages.list_findings),
-        (links.lookup(16), pages.look_up_key),
+        (menu.environment["Findings"], pages.list_findings),
+        (menu.environment["Lookup"], pages.look_up_key),
     ):
         match = match_url(str(url))
         assert (match.routes[0].handler, match.environment) == (handler, 16)
