@@ -272,18 +272,14 @@ class DurationRange(FiniteRange):
         return super().convert(value if duration is None else duration / self._unit, param, ctx)
 
 
-def env_option[F: Callable[..., Any]](
-    help_text: str, *, min_id: int = 1, required: bool = False, multiple: bool = False
-) -> Callable[[F], F]:
+def env_option[F: Callable[..., Any]](help_text: str, *, min_id: int = 1, multiple: bool = False) -> Callable[[F], F]:
     """Return the ``--env`` option.
 
     The command receives the value as ``environment``, or as ``environments`` if ``multiple`` is true.
     """
     parameter_name = "environments" if multiple else "environment"
     id_type = _EnvironmentId(min_id, MAX_ENVIRONMENT_ID)
-    return target_option(
-        "--env", parameter_name, type=id_type, required=required, multiple=multiple, metavar="N", help=help_text
-    )
+    return target_option("--env", parameter_name, type=id_type, multiple=multiple, metavar="N", help=help_text)
 
 
 def data_source_option[F: Callable[..., Any]](

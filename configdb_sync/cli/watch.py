@@ -94,7 +94,6 @@ _FINDINGS = Table(
 @env_option(
     "An environment to check; may be repeated.  [default: the env setting, the environment in --from DIR, or all"
     " environments]",
-    required=False,
     multiple=True,
 )
 @target_option(
