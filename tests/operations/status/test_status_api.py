@@ -139,7 +139,8 @@ def test_findings_are_counted_and_listed_after_they_are_resolved(reader: StatusR
     store.resolve(ENV, lambda _: True)
     assert list_environments(reader, NumberedPageQuery()).environments[0].finding_count == 0
     assert list_findings(reader, ENV, SearchQuery()).resolved == []
-    (finding,) = list_findings(replace(reader, clock=clock), ENV, SearchQuery()).resolved
+    history = replace(reader.history, clock=clock)
+    (finding,) = list_findings(replace(reader, history=history), ENV, SearchQuery()).resolved
     assert finding.kind == "run-failed"
     store.resolve(ENV, lambda _: True)
 
