@@ -128,11 +128,7 @@ def _strip_archived_changes(
 
 
 def _select_purged_rules(storage: OverrideStorage, rules: set[Rule], sources: AbstractSet[str]) -> set[Rule]:
-    return {rule for rule, targets in _find_sources_by_rule(storage, rules).items() if targets and targets <= sources}
-
-
-def _find_sources_by_rule(storage: OverrideStorage, rules: set[Rule]) -> dict[Rule, set[str]]:
-    """Return the data sources that each rule applies to.
+    """Return the rules that apply only to ``sources``.
 
     A rule is omitted if it neither specifies a data source nor matches a node.
     """
@@ -142,4 +138,4 @@ def _find_sources_by_rule(storage: OverrideStorage, rules: set[Rule]) -> dict[Ru
             for rule in rules_without_source:
                 if rule.scope.matches(data.node):
                     sources_by_rule[rule].update(find_target_sources(data, rule))
-    return sources_by_rule
+    return {rule for rule, targets in sources_by_rule.items() if targets and targets <= sources}

@@ -297,12 +297,13 @@ class OverrideStorage:
 
         ``update`` is called again after a concurrent write. See ``changes.update_document`` for the other arguments.
         """
-        self._update_overrides_document(
-            levels,
-            BOOKKEEPING_DATA_SOURCE,
-            lambda document: update(conversion.parse_ledger(document)).to_document(),
-            reread=reread,
-            known=known,
+
+        def update_document(document: Document) -> dict[str, Json]:
+            return update(conversion.parse_ledger(document)).to_document()
+
+        address = self._build_address(levels, BOOKKEEPING_DATA_SOURCE)
+        changes.update_document(
+            self.client, address, update_document, kind=OVERRIDES, reason=RENDER_COMMENT, reread=reread, known=known
         )
 
     def write_rendering(
@@ -371,10 +372,9 @@ class OverrideStorage:
         node = rendering.data.node
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
-            known = rendering.data.stored_overrides.get(source)
-            self._update_overrides_document(
-                node.levels, source, partial(rendering.update_document, source), known=known, comment=comment
-            )
+            address, known = self._build_address(node.levels, source), rendering.data.stored_overrides.get(source)
+            update = partial(rendering.update_document, source)
+            changes.update_document(self.client, address, update, kind=OVERRIDES, reason=comment, known=known)
             _LOG.debug(
                 "node %s: stored the overrides of %s, because the values from rules have changed", node.id, source
             )
@@ -491,21 +491,6 @@ class OverrideStorage:
         inventory = self.load_inventory()
         return self.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources))
 
-    def _update_overrides_document(
-        self,
-        levels: LevelPath,
-        source: str,
-        update: changes.Transform,
-        *,
-        reread: bool = False,
-        known: TaggedDocument | None = None,
-        comment: str = RENDER_COMMENT,
-    ) -> None:
-        address = self._build_address(levels, source)
-        changes.update_document(
-            self.client, address, update, kind=OVERRIDES, reason=comment, reread=reread, known=known
-        )
-
     def iter_raw_documents(
         self, rule_set: RuleSet, inventory: Inventory, paths: Iterable[LevelPath] | None = None
     ) -> Iterator[RawDocument]:
@@ -572,7 +557,8 @@ class OverrideStorage:
     def write_sent_blocks(self, scope: Scope, source: str, blocks: Mapping[str, JsonOrAbsent], comment: str) -> None:
         """Store or delete blocks of a raw document at a level that has no node, and is therefore not rendered."""
         self.claim_blocks(scope, source, blocks)
-        self._update_overrides_document(scope.levels, source, partial(replace_blocks, blocks=blocks), comment=comment)
+        address, update = self._build_address(scope.levels, source), partial(replace_blocks, blocks=blocks)
+        changes.update_document(self.client, address, update, kind=OVERRIDES, reason=comment)
 
     def claim_blocks(self, scope: Scope, source: str, blocks: Mapping[str, JsonOrAbsent]) -> None:
         """List blocks in the ledger at a node's level, so that a later sync notices if a tool deletes them."""
