@@ -5,10 +5,9 @@ These functions use a session to connect to ConfigDB, lock the environment and c
 
 import socket
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from dataclasses import replace
-from datetime import datetime
 from functools import cache, partial
 
 from configdb_sync.api.wiring.fuel_state import check_nodes
@@ -21,7 +20,7 @@ from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.store.storage import OverrideStorage
-from configdb_sync.core.overrides.tracking.states import TrackedNode
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.database import Database
@@ -120,39 +119,26 @@ def build_view(session: Session, client: ConfigDBClient, environment_id: int) ->
 
 def _build[ViewT: OverrideView](create: Callable[..., ViewT], session: Session, storage: OverrideStorage) -> ViewT:
     environment_id = storage.environment_id
+
+    def read_tracker[T](read: Callable[[DeploymentTracker], T]) -> T:
+        with open_tracker(session, environment_id) as tracker:
+            return read(tracker)
+
+    def read_record[T](read: Callable[[Database, int, str], T], node_id: str) -> T:
+        with closing(session.open_database()) as database:
+            return read(database, environment_id, node_id)
+
     return create(
         replace(storage, clock=session.clock),
         session.load_inventory(storage.client, environment_id),
         session.masker,
         session.clock.now(),
-        load_tracked=partial(_load_tracked, session, environment_id),
-        load_edited_keys=cache(partial(_read_node_state, load_edited_keys, session, environment_id)),
-        is_tracker_current=partial(_is_tracker_current, session, storage),
-        load_versions=cache(partial(_load_versions, session, environment_id)),
-        load_written_values=cache(partial(_read_node_state, load_written_values, session, environment_id)),
+        load_tracked=lambda: read_tracker(DeploymentTracker.load_lazily),
+        load_edited_keys=cache(partial(read_record, load_edited_keys)),
+        is_tracker_current=lambda now: read_tracker(lambda tracker: tracker.is_current(storage.client, now)),
+        load_versions=cache(lambda: read_tracker(lambda tracker: tracker.store.load_versions())),
+        load_written_values=cache(partial(read_record, load_written_values)),
     )
-
-
-def _load_versions(session: Session, environment_id: int) -> Mapping[int, bytes]:
-    with open_tracker(session, environment_id) as tracker:
-        return tracker.store.load_versions()
-
-
-def _load_tracked(session: Session, environment_id: int) -> Mapping[str, TrackedNode]:
-    with open_tracker(session, environment_id) as tracker:
-        return tracker.load_lazily()
-
-
-def _is_tracker_current(session: Session, storage: OverrideStorage, now: datetime) -> bool:
-    with open_tracker(session, storage.environment_id) as tracker:
-        return tracker.is_current(storage.client, now)
-
-
-def _read_node_state[T](
-    read: Callable[[Database, int, str], T], session: Session, environment_id: int, node_id: str
-) -> T:
-    with closing(session.open_database()) as database:
-        return read(database, environment_id, node_id)
 
 
 @contextmanager
