@@ -1,19 +1,25 @@
-"""Keep the rollout history up to date in the ``pre`` stage, after a deployment and in ``watch``."""
+"""Keep the rollout history up to date in the stages, after a deployment and in ``watch``."""
 
+import logging
 import socket
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from configdb_sync.api.wiring.override_access import open_editor, open_view
-from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch
+from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, find_interrupted_batch
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
+from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.history import RolloutHistory
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.verify.health import HealthMonitor
-from configdb_sync.core.deploy.verify.unverified_changes import UnverifiedChangeChecker
+from configdb_sync.core.deploy.verify.unverified_changes import (
+    UnverifiedChangeChecker,
+    describe_unverified_keys,
+    list_unverified_keys,
+)
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
@@ -21,14 +27,16 @@ from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.run import Run
-from configdb_sync.errors import UnknownNameError
+from configdb_sync.errors import ConfigDBSyncError, UnknownNameError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
 from configdb_sync.operations.findings.lifecycle import record_outages
 from configdb_sync.operations.findings.model import HOLD_KINDS
+from configdb_sync.operations.findings.notifications import format_heading
 from configdb_sync.operations.findings.store import FindingStore
 
+_LOG = logging.getLogger(__name__)
 _POLL_SECONDS = 10.0
 
 
@@ -155,3 +163,52 @@ def _find_erased_nodes(run: Run, node_ids: Collection[str]) -> set[str]:
         if is_erased:
             erased_ids.add(snapshot.node_id)
     return erased_ids
+
+
+def announce_unverified_changes(
+    session: Session, tracker: DeploymentTracker, source: str | Path, node_ids: Collection[str]
+) -> None:
+    """Notify the Fuel UI of the unverified changes on the nodes that a stage has synced.
+
+    A change is unverified if no rollout has checked it. Each change is announced only once. The current state of the
+    nodes' daemons is also recorded, as a baseline for ``review_history``. Raises ``BusError`` or ``StateError``.
+    """
+    journal = RolloutJournal(tracker.database, tracker.environment_id)
+    open_batch = journal.load().changing_batch
+    runs_tasks = open_batch is not None and not open_batch.batch.is_direct
+    if runs_tasks and find_interrupted_batch(session, tracker.database, tracker.environment_id) is None:
+        return  # This deployment is a batch of a rollout, which has its own checks.
+    batch_ids = open_batch.batch.node_ids if open_batch else ()
+    nodes = tracker.load()
+    keys, unannounced = {}, {}
+    for node_id in (nodes.keys() & node_ids).difference(batch_ids):
+        node = nodes[node_id]
+        if node_keys := list_unverified_keys(node):
+            keys[node_id] = node_keys
+            unannounced[node_id] = [
+                key.key for key in node_keys if not node.unverified or key not in node.unverified.keys
+            ]
+    if any(unannounced.values()):
+        _notify(session, tracker.environment_id, unannounced)
+    if keys:
+        health = HealthMonitor(get_provider(source).get_services(session), session.clock)
+        UnverifiedChangeChecker(tracker, journal, health).record_baseline(keys)
+
+
+def _notify(session: Session, environment_id: int, keys: Mapping[str, Collection[KeyPath]]) -> None:
+    """Log and post the notification. A failure is only logged, so that the nodes are still checked."""
+    try:
+        with open_view(session, environment_id) as view:
+            rule_set = view.read_rules()
+            node_keys = [(node, key) for node in view.inventory.nodes for key in keys.get(node.id, ())]
+            # The notification contains no values, so there is no need to scan the nodes' documents for secrets again.
+            masker = view.storage.load_masker(view.base_masker, rule_set)
+            text = describe_unverified_keys(node_keys, rule_set, masker)
+        _LOG.warning("%s", text)
+        if nailgun := session.connect_nailgun(fail_fast=True):
+            with nailgun:
+                heading = format_heading(environment_id, nailgun.get_cluster(environment_id).name)
+                advice = f"Run `configdb-sync status --env {environment_id}` after the deployment."
+                nailgun.notify(environment_id, f"{heading}: {text}. {advice}")
+    except ConfigDBSyncError as error:
+        _LOG.warning("cannot notify the Fuel UI: %s", error)

@@ -46,8 +46,7 @@ from configdb_sync.infrastructure.store.runs import NO_SOURCE, RunInfo, RunJourn
 from configdb_sync.operations.findings.lifecycle import record_internal_errors, record_sync
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.tenants.task import TaskOwners
-lazy from configdb_sync.api.wiring.rollout_history import forget_reinstalled_nodes
-lazy from configdb_sync.api.wiring.stage_notifications import announce_unverified_changes
+lazy from configdb_sync.api.wiring.rollout_history import announce_unverified_changes, forget_reinstalled_nodes
 
 _LOG = logging.getLogger(__name__)
 _LINK_UPDATE_SECONDS = 75.0
