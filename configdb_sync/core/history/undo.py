@@ -1,7 +1,7 @@
 """Undo a change from the history, and record the undo as a new history entry."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 
@@ -143,19 +143,16 @@ def find_blocks_by_digest(
 
 
 def _restore_blocks(
-    changed_blocks: Sequence[BlockChange],
-    original_values: dict[str, JsonOrAbsent],
-    build_conflict_error: Callable[[BlockChange], UndoConflictError],
-    document: Json,
+    rule_set: RuleSet, change: Change, original_values: Mapping[BlockChange, JsonOrAbsent], document: Json
 ) -> Json:
     """Return a copy of the document with the changed blocks restored to their original values.
 
     A block that is already restored does not cause a conflict, so an interrupted undo can be repeated.
     """
-    for block in changed_blocks:
+    for block, value in original_values.items():
         if compute_digest(document.get(block.key, ABSENT)) not in {block.before, block.after}:
-            raise build_conflict_error(block)
-        document = replace_value(document, (block.key,), original_values[block.key])
+            raise _build_conflict_error(rule_set, change, block)
+        document = replace_value(document, (block.key,), value)
     return document
 
 
@@ -192,8 +189,8 @@ def _build_undo_edits(documents: RawDocuments, rule_set: RuleSet, change: Change
                     hint="set the earlier value manually; the embedded ConfigDB keeps only the newest versions of a"
                     " document, and tuning-box keeps none",
                 )
-        update = partial(_restore_blocks, blocks, original_values, partial(_build_conflict_error, rule_set, change))
-        edits.append(RawEdit(address, kind, update))
+        values_by_block = {block: original_values[block.key] for block in blocks}
+        edits.append(RawEdit(address, kind, partial(_restore_blocks, rule_set, change, values_by_block)))
     return edits
 
 

@@ -55,10 +55,9 @@ def look_up(
         lookup, unknown_variables = _look_up_on_nodes(first_node, nodes, key, merge)
         connect = open_client if stored is None else lambda: nullcontext(stored.client)
         masker, masking_notes = _load_node_masker(connect, environment_id, base_masker, first_node, explain=explain)
-        lookup = _mention_unknown_variables(
-            lookup, explanation.mask_variable_names(unknown_variables, first_node, masker)
-        )
-        lookup = replace(lookup, unevaluated=(*lookup.unevaluated, *file_warnings))
+        names = explanation.mask_variable_names(unknown_variables, first_node, masker)
+        variable_warnings = (f"the Hiera variable {name} is unknown, and is treated as empty" for name in names)
+        lookup = replace(lookup, unevaluated=(*lookup.unevaluated, *variable_warnings, *file_warnings))
         if lookup.exists:
             lookup = replace(lookup, display_value=explanation.look_up_masked(first_node, key, merge, masker))
         if explain:
@@ -119,11 +118,6 @@ def _look_up_on_nodes(
     )
     result = LookupResult(first_lookup.value, tuple(node_ids), unevaluated=tuple(unevaluated), error=error)
     return result, first_lookup.unknown_variables
-
-
-def _mention_unknown_variables(lookup: LookupResult, masked_names: Iterable[str]) -> LookupResult:
-    clauses = [(f"the Hiera variable {name} is unknown, and is treated as empty") for name in masked_names]
-    return replace(lookup, unevaluated=(*lookup.unevaluated, *clauses))
 
 
 def _add_explanation(
