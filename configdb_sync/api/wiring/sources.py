@@ -124,9 +124,7 @@ class _BusProvider(Provider):
                 on_note(format_note_log_line(node_ids, f"skipped: not in environment {environment_id}"))
 
         with open_bus(settings) as bus:
-            connect_nodes = partial(
-                MCollectiveNodes, bus, env=environment_id, writable=settings.writable, timeout=settings.mco_timeout
-            )
+            connect_nodes = _bind_bus_nodes(bus, settings, environment_id)
             if node_list is not None:
                 nodes = connect_nodes(expected_ids=_list_expected_ids(node_list, options.nodes))
                 yield NodeSource(SelectedNodes(nodes, node_list, node_list.by_id.keys(), options.nodes), node_list)
@@ -142,18 +140,16 @@ class _BusProvider(Provider):
         expected_ids = [] if node_ids else [node.id for node in list_nailgun_nodes(session, environment_id) or ()]
         with open_bus(settings) as bus:
             if not node_ids:
-                nodes = MCollectiveNodes(
-                    bus,
-                    env=environment_id,
-                    writable=settings.writable,
-                    timeout=settings.mco_timeout,
-                    expected_ids=expected_ids,
-                )
+                nodes = _bind_bus_nodes(bus, settings, environment_id)(expected_ids=expected_ids)
                 node_ids = sorted({*nodes.list_ids(), *expected_ids}, key=natural_sort_key)
             yield from remove_over_bus(bus, program, node_ids, request, timeout=settings.mco_timeout)
 
     def get_services(self, session: Session) -> NodeServices:
         return NodeServices(partial(open_bus, session.settings), session.settings.mco_timeout)
+
+
+def _bind_bus_nodes(bus: BusRpc, settings: Settings, environment_id: int) -> Callable[..., MCollectiveNodes]:
+    return partial(MCollectiveNodes, bus, env=environment_id, writable=settings.writable, timeout=settings.mco_timeout)
 
 
 class _NailgunProvider(Provider):
