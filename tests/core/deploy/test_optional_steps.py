@@ -63,6 +63,8 @@ OPTIONAL_FUNCTIONS = {
     Step.NOTIFICATIONS: ["api.wiring.runs.announce_unverified_changes"],
     Step.LINK: ["api.wiring.runs.update_link"],
 }
+# This step runs only after an interrupted change, which `test_rules_route.py` prepares.
+STEPS = [step for step in Step if step is not Step.UNFINISHED]
 
 BreakFunction = Callable[[str], AbstractContextManager[None]]
 
@@ -105,7 +107,7 @@ def deploy_changes(fuel: FuelCloud) -> list[Result]:
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("step", "function"),
-    [pytest.param(step, name, id=name.rpartition(".")[2]) for step in Step for name in OPTIONAL_FUNCTIONS[step]],
+    [pytest.param(step, name, id=name.rpartition(".")[2]) for step in STEPS for name in OPTIONAL_FUNCTIONS[step]],
 )
 def test_stages_pass_and_status_shows_the_bug(
     fuel: FuelCloud, break_function: BreakFunction, internal_errors: list[str], step: Step, function: str

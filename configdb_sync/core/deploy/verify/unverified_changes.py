@@ -78,9 +78,12 @@ def describe_unverified_keys(keys: Iterable[tuple[Node, KeyPath]], rule_set: Rul
         change = find_last_change(rule_set.history, node, key)
         rule_authors = {rule.author for rule in rule_set.leaves if rule.key == key and rule.scope.matches(node)}
         authors_by_key[key] |= {change.author} if change else rule_authors
+    implied_keys = {key for rule in rule_set.rules for origin, key in rule.implied if origin in authors_by_key}
+    implied_keys -= {leaf.key for rule in rule_set.rules for leaf in rule.own_leaves}
     changes = format_names(
         sanitize_line(f"{format_key(masker.mask_path(key))} (by {', '.join(sorted(authors)) or 'another tool'})")
         for key, authors in sorted(authors_by_key.items())
+        if key not in implied_keys
     )
     nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
     return f"this deployment applies changes that no rollout has verified on {nodes}: {changes}"

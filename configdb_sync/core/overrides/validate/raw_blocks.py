@@ -7,7 +7,6 @@ again keeps its class, so an old document cannot bring back a password that has 
 This module performs no I/O.
 """
 
-import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -109,7 +108,8 @@ def validate_raw_block(
             pinned |= iter_leaves(validate(proposal).value, rule.key)
         except InvalidRuleError as error:
             # Only rules have these flags.
-            hint = re.sub("`(interpolate|replace)`", r"`configdb-sync override set KEY=VALUE --all --\1`", error.hint)
+            hint = error.hint.replace("`interpolate`", "`configdb-sync override set KEY=VALUE --all --interpolate`")
+            hint = hint.replace("`replace`", "`configdb-sync override set KEY=VALUE --all --replace`")
             raise replace(error, hint=hint) from None
     rule = replace(rule, value=build_mapping(pinned).get(rule.key[0], {}), replace=pinned == {rule.key: {}})
     return old if old and is_json_equal([old.sent, old.value], [rule.sent, rule.value]) else rule
