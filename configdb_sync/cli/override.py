@@ -62,7 +62,9 @@ from configdb_sync.core.overrides.tracking.states import HELD
 from configdb_sync.core.overrides.validate.values import Secret
 from configdb_sync.errors import SettingsError
 
-_USE_FILE_HINT = "use --from-file KEY=FILE, or --from-file KEY=- for standard input"
+_USE_FILE_HINT = (
+    "use --from-file KEY=FILE, or --from-file KEY=- for standard input; for a list or mapping, use an overrides file"
+)
 
 
 class OverrideList(msgspec.Struct):

@@ -40,7 +40,9 @@ Path = tuple[str, ...]
 
 
 def is_secret_path(path: Sequence[str]) -> bool:
-    """Return whether any key on the path has a secret-like name."""
+    """Return whether any key on the path has a secret-like name. An option's ``ensure`` is never secret."""
+    if len(path) == 4 and (path[0], path[-1]) == (CONFIGURATION_KEY, "ensure"):
+        return False
     return any(_ends_with_secret_name(path[:length]) for length in range(1, len(path) + 1))
 
 

@@ -38,6 +38,8 @@ VALUES = {
     "site.example.com": {"size": 1},
     "rabbit": {"user": "nova", "password": "first-secret"},
     "motd": "hello",
+    "version": "1.10",
+    "users": [{"name": "a", "password": "first-secret"}],
 }
 OPTION = "nova.conf:keystone_authtoken/password"
 
@@ -134,6 +136,55 @@ def test_refusal_changes_nothing_and_its_advice_works(front_ends: FrontEnds, fro
             assert front_ends.write(front_end, parse_key(key), value, **({flag: True} if flag else {})) is None, name
             assert_same_json(get_value(cloud.read_effective(2), parse_key(key)), value)
             cloud.env.overrides.clear()
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "cause"),
+    [
+        ("users", [{"name": "a", "password": ""}], "holds a secret"),
+        ("users", [{"name": "a", "password": "x"}, {"name": "b", "password": None}], "holds a secret"),
+        ("rabbit.password", 1.10, "quoted string"),
+        ("rabbit.password", False, "quoted string"),
+        ("version", 1.20, "quoted string"),
+        ("rabbit", Secret("{user: a}"), r"use an overrides file\)"),
+    ],
+)
+def test_json_that_has_lost_its_meaning_is_refused(cloud: Cloud, key: str, value: Any, cause: str) -> None:
+    with pytest.raises(SettingsError, match=cause):
+        cloud.env.overrides.set(key, value, node=2)
+
+
+@pytest.mark.parametrize("text", ["a$$b%{x}c", "%{::fqdn}a$kq"])
+def test_flag_for_one_reference_does_not_let_another_part_of_a_secret_vanish(cloud: Cloud, text: str) -> None:
+    with pytest.raises(SettingsError, match=r"with nothing|write \$\$"):
+        cloud.env.overrides.set(OPTION, text, node=2, interpolate=True)
+
+
+def test_one_nodes_string_or_earlier_rule_does_not_loosen_the_type_of_the_others(cloud: Cloud) -> None:
+    cloud.rewrite(1, verbose="true", size="20")
+    cloud.rewrite(2, verbose=True, size=20, own=20)
+    cloud.sync()
+    overrides = cloud.env.overrides
+    overrides.set("own", 1.5, node=1, new_key=True)
+    for key, value in (("verbose", "no"), ("size", "many"), ("own", 2.5)):
+        with pytest.raises(SettingsError, match="change_type"):
+            overrides.set(key, value, all_nodes=True)
+    overrides.set_many({"verbose": "false", "size": "30", "own": 40.0}, all_nodes=True)
+    assert_same_json([cloud.read_effective(2)[key] for key in ("verbose", "size", "own")], [False, 30, 40])
+
+
+@pytest.mark.slow
+def test_export_of_deliberate_references_can_be_applied_to_a_cleared_environment(cloud: Cloud) -> None:
+    overrides = cloud.env.overrides
+    overrides.set_many({"rabbit.password": "a$$b", OPTION: "a$$b", "motd": "%{x}"}, node=2, interpolate=True)
+    before, text = cloud.read_effective(2), overrides.export(show_secrets=True).text
+    overrides.clear()
+    assert (cloud.cli("override", "apply", "-", stdin=text).code, cloud.read_effective(2)) == (0, before)
+
+
+def test_secret_option_can_be_removed_on_the_command_line(cloud: Cloud) -> None:
+    assert cloud.cli("override", "set", f"{OPTION}.ensure=absent", "--node", 2).code == 0
+    assert read_option(cloud, OPTION) == {"ensure": "absent"}
 
 
 def test_new_key_does_not_add_nested_keys_beside_names_with_dots(cloud: Cloud) -> None:

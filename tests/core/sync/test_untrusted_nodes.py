@@ -157,4 +157,4 @@ def test_value_that_hiera_would_drop_is_refused(cloud: Cloud, command: str) -> N
     cloud.rewrite(1, motd="hello")
     cloud.sync()
     result = cloud.cli(*command.split())
-    assert (result.code, "--interpolate" in result.err) == (2, True)
+    assert (result.code, "with nothing" in result.err) == (2, True)

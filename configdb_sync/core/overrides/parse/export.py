@@ -38,7 +38,7 @@ def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterabl
     The proposal becomes an entry in an exported overrides file. Flags that skip validation, such as ``new_key`` and
     ``change_type``, are set only where needed, so that validation still catches mistakes in later edits of the file.
     """
-    interpolate = any(mark in dumps(rule.value) for mark in (("%{", "$") if rule.option_parameters else ("%{",)))
+    interpolate = any(mark in dumps(rule.value) for mark in ("%{", "$"))
     nodes_in_scope = [
         data for data in nodes if rule.scope.matches(data.node) and not is_for_missing_service(data, rule)
     ]

@@ -94,10 +94,10 @@ def check_expressions(
                 " lookup(), alias(), literal() and dotted names, and Hiera 2 lacks lookup() and the empty %{}",
                 hint=f"write the value itself; or, {_HINT}",
             )
-    if not is_meant and any(_is_dropped(match, nodes, interpolator) for match in expressions):
+    if (is_secret or not is_meant) and any(_is_dropped(match, nodes, interpolator) for match in expressions):
         raise InvalidRuleError(
             f"Hiera would replace a %{{...}} in the value of {format_key(key)} with nothing",
-            hint=f"{_HINT}, or use `interpolate`",
+            hint=_HINT if is_secret else f"{_HINT}, or use `interpolate`",
         )
 
 

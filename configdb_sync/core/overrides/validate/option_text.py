@@ -23,11 +23,11 @@ _SERVICE_SETTINGS = frozenset(
 def check_option_text(key: KeyPath, text: str, is_secret: IsSecret, *, is_meant: bool) -> None:
     """Raise ``InvalidRuleError`` if a service would read another value. The error never quotes the text."""
     is_option = get_option_title(key[:4]) and normalize_type(key[1]) in OSLO_CONFIG_TYPES
-    if is_meant or not (is_option or key[0] in _SERVICE_SETTINGS):
+    if not (is_option or key[0] in _SERVICE_SETTINGS):
         return
     substitutions = list(_SUBSTITUTION.finditer(text))
     is_quoted = text[:1] in {"'", '"'} and text[0] == text[-1]
-    if (substitutions or is_quoted) and is_secret(key):
+    if (substitutions or is_quoted) and not is_meant and is_secret(key):
         problem, hint = "is enclosed in quotes, which oslo.config would remove", "remove the quotes"
         if substitutions:
             problem, hint = "contains a $, which oslo.config would replace", "choose a value without $"
@@ -36,10 +36,11 @@ def check_option_text(key: KeyPath, text: str, is_secret: IsSecret, *, is_meant:
         else:
             hint += ", or use `interpolate` if no OpenStack service reads it"
         raise InvalidRuleError(f"the secret value of {format_key(key)} {problem}", hint=hint)
-    if is_option and any(_is_accidental(match) for match in substitutions):
+    # In a secret, the flag may have been given for another reference, and nobody would see the damage.
+    if is_option and any(map(_is_accidental, substitutions)) and (not is_meant or is_secret(key)):
         raise InvalidRuleError(
             f"a $ in the value of {format_key(key)} would make oslo.config look for an option that does not exist",
-            hint="write $$ for a dollar sign, or use `interpolate` if you mean a reference",
+            hint="write $$ for a dollar sign" + ("" if is_meant else ", or use `interpolate` if you mean a reference"),
         )
 
 

@@ -7,6 +7,7 @@ again keeps its class, so an old document cannot bring back a password that has 
 This module performs no I/O.
 """
 
+import re
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -108,8 +109,7 @@ def validate_raw_block(
             pinned |= iter_leaves(validate(proposal).value, rule.key)
         except InvalidRuleError as error:
             # Only rules have these flags.
-            hint = error.hint.replace("`interpolate`", "`configdb-sync override set KEY=VALUE --all --interpolate`")
-            hint = hint.replace("`replace`", "`configdb-sync override set KEY=VALUE --all --replace`")
+            hint = re.sub("`(interpolate|replace)`", r"a rule that has \1: true", error.hint)
             raise replace(error, hint=hint) from None
     rule = replace(rule, value=build_mapping(pinned).get(rule.key[0], {}), replace=pinned == {rule.key: {}})
     return old if old and is_json_equal([old.sent, old.value], [rule.sent, rule.value]) else rule

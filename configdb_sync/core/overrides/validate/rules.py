@@ -229,7 +229,9 @@ def _try_rule_on_nodes(
         raise InvalidRuleError(
             f"{format_key(rule.key)} cannot be overridden because of {failure_reasons[0]}", hint=hint
         )
-    return replaced_values
+    # What an earlier rule has given one node must not loosen the type that Fuel gives another.
+    fuel_ids = {data.node.id for data in nodes if _is_in_fuel_files(rule.key, [data])}
+    return [(node, value) for node, value in replaced_values if node.id in fuel_ids or not fuel_ids]
 
 
 def _add_missing_keys(new_value: Json, upper: JsonOrAbsent, lower: JsonOrAbsent) -> JsonOrAbsent:

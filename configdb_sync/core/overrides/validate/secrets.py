@@ -1,13 +1,15 @@
 """Reject the mistakes that masking would hide, and keep Puppet from logging a secret. This module performs no I/O."""
 
 import unicodedata
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, iter_scalars
+from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import HAS_SECRET_PARAMETER
-from configdb_sync.core.inventory.keys import get_value, replace_value
+from configdb_sync.configdb.client import edits
+from configdb_sync.core.inventory.keys import replace_value
 from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule
 from configdb_sync.core.overrides.options.service_options import normalize_type
 from configdb_sync.core.overrides.validate.values import InvalidRuleError, TypeMismatchError
@@ -39,20 +41,15 @@ def check_visible(key: KeyPath, text: str, is_secret: IsSecret) -> None:
     )
 
 
-def check_not_erased(rule: Rule, replaced_values: Iterable[Json], is_secret: IsSecret) -> None:
+def check_not_erased(rule: Rule, replaced_values: Collection[Json], is_secret: IsSecret) -> None:
     """Raise ``TypeMismatchError`` if a rule sets a secret to null or to nothing, as an undefined variable would."""
     for key, leaf in () if rule.remove else iter_scalars(rule.value, rule.key):
         if leaf is not None and leaf != "":
             continue
-        old_values = [get_value(old_value, key[len(rule.key) :]) for old_value in replaced_values]
-        lost_keys = {
-            path
-            for old in old_values
-            if old is not ABSENT
-            for path, item in iter_scalars(old, key)
-            if item and item is not True
-        }
-        if any(map(is_secret, lost_keys if old_values else [key])):
+        path = key[len(rule.key) :]
+        old_values = [edits.get_value(old, path) for old in replaced_values if edits.has_key(old, path)]
+        lost_keys = {lost for old in old_values for lost, item in iter_scalars(old, key) if item and item is not True}
+        if any(map(is_secret, lost_keys)) if old_values else is_secret_path(key):
             raise TypeMismatchError(
                 f"{format_key(key)} holds a secret, but the new value is {'null' if leaf is None else 'empty'}",
                 hint="check the variable that provides the value, or use `change_type`",

@@ -4,6 +4,7 @@ import re
 from collections.abc import Sequence
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps
+from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.secret_patterns import may_be_secret
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.core.inventory.keys import get_value
@@ -19,17 +20,20 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[JsonOrAbs
     See ``Proposal`` for ``spelling``. Raises ``TypeMismatchError`` if there is no unambiguous conversion.
     """
     old_values = [old_value for old_value in replaced_values if old_value is not None and old_value is not ABSENT]
+    if any(isinstance(old_value, bool | int | float) for old_value in old_values):
+        # If only some nodes have `"true"`, it stands for the boolean that the others have.
+        old_values = [parse_scalar(old) if isinstance(old, str) else old for old in old_values]
     type_names = {TYPE_NAMES[type(old_value)] for old_value in old_values}
     # Service options are written as text, so a string such as `0770` or `on` may replace a number or a boolean.
     is_option_text = isinstance(value, str) and get_option_title(key) and type_names <= {"number", "boolean"}
     if value is None or not type_names or is_option_text:
         return value
-    if isinstance(value, str) and type_names == {TYPE_NAMES[type(scalar := parse_scalar(value))]}:
+    if isinstance(value, str) and TYPE_NAMES[type(scalar := parse_scalar(value))] in type_names:
         value = scalar
     if isinstance(value, float) and all(map(_is_integer, old_values)):
         value, spelling = _convert_to_integer(key, value, type_names), None
     if type_names == {"string"} and isinstance(value, (bool, int, float)):
-        return spelling if isinstance(spelling, str) else dumps(value)
+        return spelling if isinstance(spelling, str) else _format_scalar(key, value, old_values)
     if TYPE_NAMES[type(value)] not in type_names:
         expected_type = " or ".join(sorted(type_names))
         raise TypeMismatchError(
@@ -51,6 +55,17 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[JsonOrAbs
 def _is_integer(value: Json) -> bool:
     """Return whether a value is an integer. Fuel writes many of them as strings."""
     return type(parse_scalar(value) if isinstance(value, str) else value) is int
+
+
+def _format_scalar(key: KeyPath, value: float, old_values: Sequence[str]) -> str:
+    """Return the text of a number or boolean whose spelling is lost, unless the spelling matters, as in ``1.10``."""
+    has_zeros = any(isinstance(number := parse_scalar(old), float) and dumps(number) != old for old in old_values)
+    if type(value) is not int and (has_zeros or is_secret_path(key)):
+        raise TypeMismatchError(
+            f"{format_key(key)} is a string, and the spelling of the new {TYPE_NAMES[type(value)]} is unknown",
+            hint="pass it as a quoted string",
+        )
+    return dumps(value)
 
 
 def _convert_to_integer(key: KeyPath, value: float, type_names: set[str]) -> int:
@@ -113,5 +128,7 @@ def explain_type(key: KeyPath, type_name: str, value: Json, spelling: Json) -> s
             f"set a nested key, as in {key_text}.NAME=VALUE, or pass a mapping, as in {key_text}='{{NAME: VALUE}}';"
             " for another type, use `change_type`"
         )
+    if isinstance(value, str) and type_name in {"list", "mapping"}:
+        return f"pass a {type_name}; to read one from a file, use an overrides file"
     advice = {"boolean": "true or false", "number": "a decimal number without leading zeros"}
     return f"pass {advice.get(type_name, f'a {type_name}')}, or use `change_type`"
