@@ -45,7 +45,10 @@ INVOCATIONS = {
     ],
     "find": ["p*", "*", "* --stored"],
     "diff": ["--key copies.whole", "--details", f"{ASTUTE} --values", ASTUTE, f"{GLOBALS} --values"],
-    "override set": ["db=null --all --dry-run", "pair.value=x copies.whole=x tokens=null --all --dry-run"],
+    "override set": [
+        "db=null --all --dry-run --change-type",
+        "pair.value=x copies.whole=x tokens=null --all --dry-run --change-type",
+    ],
     "override unset": ["motd --all --dry-run"],
     "override clear": ["--dry-run"],
     "override list": ["", "--details"],
@@ -252,7 +255,7 @@ def test_results_have_the_real_value_but_do_not_print_it(site: Site) -> None:
         *(lookup, env.find("*"), env.find_stored("*"), env.compare(), env.plan(), env.nodes.show(1)),
         *(env.overrides.list(), env.overrides.export(show_secrets=True), env.history.list(), env.history.show(3)),
         env.overrides.set("db.password", f"{CANARY} new", all_nodes=True, dry_run=True),
-        env.config.override({"tokens": None}, node=1, dry_run=True),
+        env.config.override({"tokens": None}, node=1, change_type=True, dry_run=True),
     ]
     for result in results:
         assert_no_canary(f"{result}{result!r}", type(result))

@@ -9,8 +9,6 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.hiera.documents import HieraReader
-from configdb_sync.core.inventory.keys import parse_key
-from configdb_sync.core.overrides.render.derived_values import list_other_names
 from tests.support.fixtures import require_data
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -145,7 +143,6 @@ def test_example_keys_in_docs_and_help_are_real_keys_that_puppet_reads() -> None
         key for path in (ASTUTE, GLOBALS) for key, _ in collect_key_types(load_recorded_file("node-2", path))
     }
     compute_keys = load_keys_read_on_compute_node() | CLASS_PARAMETERS
-    globals_keys = load_recorded_file("node-2", GLOBALS).keys()
     used_keys, problems = set(), []
     for location, line in read_lines(*USER_TEXTS):
         if location.startswith("configdb_sync/core/deploy/prepare/traffic_hazards.py"):
@@ -156,9 +153,6 @@ def test_example_keys_in_docs_and_help_are_real_keys_that_puppet_reads() -> None
             read_keys = compute_keys | CONTROLLER_KEYS if is_controller else compute_keys
             if key not in FOREIGN_KEYS and (key not in existing_keys or key.partition(".")[0] not in read_keys):
                 problems.append(f"{location}: {key}")
-        overridden_keys = (key for pattern in OVERRIDE_PATTERNS for key in re.findall(pattern, line))
-        partial_keys = (key for key in overridden_keys if list_other_names(parse_key(key), globals_keys))
-        problems += (f"{location}: {key} reaches only some of the tasks that read the setting" for key in partial_keys)
     assert not problems, "\n".join(problems)
     assert used_keys >= {"debug", "rabbit.password", "nova.state_path", "kombu_compression", *CONTROLLER_KEYS}
 

@@ -50,8 +50,8 @@ def run_tour(cloud: LabCloud) -> None:
     _run(cloud, "configdb-sync deploy --yes")
     _show_running_values(cloud, RATIO, expected=[4.0, 4.0, 4.0])
 
-    _print_heading("5. Misspell an option: the name is checked against oslo.config on the nodes, so you get a warning")
-    _run(cloud, f"configdb-sync override set {MISSPELLED_RATIO}=6 --all --dry-run")
+    _print_heading("5. Misspell an option: the name is checked against oslo.config on the nodes, so it is rejected")
+    _run(cloud, f"configdb-sync override set {MISSPELLED_RATIO}=6 --all --dry-run", ExitCode.USAGE)
 
     _print_heading("6. Deploy a value that crashes Nova: the first node is rolled back, and the rollout stops")
     _run(cloud, f"configdb-sync override set {DRIVER}=libvirt.Typo --role compute")

@@ -235,8 +235,10 @@ def test_expired_option_goes_back_without_a_task(fuel: FuelCloud) -> None:
 
 def test_set_and_lookup_name_the_file_that_wins(fuel: FuelCloud) -> None:
     fuel.get_node(4).own_options[NOVA] = {MANAGED_OPTION: 5}
-    result = fuel.cloud.cli("override", "set", f"{MANAGED_KEY}=9", "--node", 4)
-    assert f"does not reach {NOVA}, because {MANAGED_OPTION} in /etc/nova/nova-compute.conf" in result.out + result.err
+    for flags, code in (((), ExitCode.USAGE), (["--new-key"], ExitCode.OK)):
+        result = fuel.cloud.cli("override", "set", f"{MANAGED_KEY}=9", "--node", 4, *flags)
+        cause = f"does not reach {NOVA}, because {MANAGED_OPTION} in /etc/nova/nova-compute.conf"
+        assert (result.code, cause in result.out + result.err) == (code, True)
     result = fuel.cloud.cli("lookup", MANAGED_KEY, "--node", 4)
     assert f"{MANAGED_KEY}: 9 -> (not overridden)" in fuel.cloud.cli("override", "unset", MANAGED_KEY, "--node", 4).out
     assert (result.out, f"5 from /etc/nova/nova-compute.conf takes precedence for {NOVA}" in result.err) == (

@@ -9,7 +9,7 @@ pytestmark = pytest.mark.slow
 
 
 def test_rollout_replaces_a_value_of_unknown_origin(fuel: FuelCloud) -> None:
-    fuel.env.overrides.set("neutron_config.database.passwd", "ours", node=2)
+    fuel.env.overrides.set("neutron_config.database.passwd", "ours", node=2, data_source="globals")
     fuel.deploy()
     fuel.cloud.load_and_dump(2, "globals")
     fuel.env.overrides.unset("neutron_config.database.passwd", node=2)

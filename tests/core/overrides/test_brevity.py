@@ -47,9 +47,9 @@ def test_different_causes_stay_apart(large_cloud: Cloud) -> None:
 
 
 def test_change_of_many_nodes_is_printed_once(large_cloud: Cloud) -> None:
-    text = run(large_cloud, "override set nova.conf:DEFAULT/a=%{b} --node 1,2,3,4,5 --sync")
-    assert text.startswith('Set nova.conf:DEFAULT/a = "%{b}" for nodes 1, 2, 3, 4, 5\n\nSynced')
-    assert (text.count("+ nova.conf"), text.count("Warning"), text.count("were not checked")) == (1, 2, 1)
+    text = run(large_cloud, "override set nova.conf:DEFAULT/a=%{::b} --node 1,2,3,4,5 --sync")
+    assert text.startswith('Set nova.conf:DEFAULT/a = "%{::b}" for nodes 1, 2, 3, 4, 5\n\nSynced')
+    assert (text.count("+ nova.conf"), text.count("Warning"), text.count("were not checked")) == (1, 1, 1)
     assert text.splitlines()[-1].startswith("Warning")
     large_cloud.env.overrides.set("workers", 3, all_nodes=True)
     assert run(large_cloud, "deploy --dry-run").count("workers") == 1
@@ -59,7 +59,7 @@ def test_change_of_many_nodes_is_printed_once(large_cloud: Cloud) -> None:
 def test_quiet_prints_no_notes(cloud: Cloud) -> None:
     cloud.write(2, "undeclared", {"a": 1})
     notes_by_command = {
-        "override set nova.conf:DEFAULT/a=%{b} --all": ["Warning", "Run `"],
+        "override set nova.conf:DEFAULT/a=%{::b} --all": ["Warning", "Run `"],
         "plan": ["not a data source"],
         "sync --verbose": ["not a data source"],
         "sync": ["Not shown"],

@@ -61,7 +61,7 @@ def test_globals_counts_as_a_reader_only_if_another_task_reads_the_result(cloud:
     assert list_warnings(result) == [(WarningKind.GLOBALS_INPUT, ["1", "2"])]
     for key, advice in (
         ("mirror_type", "globals task may read it"),
-        ("sql_connection", "computes it from network_metadata and nova"),
+        ("sql_connection", "computes it from network_metadata"),
     ):
         (warning,) = overrides.set(key, "changed", node=2).warnings
         assert (warning.kind, advice in warning.message) == (WarningKind.NO_READER, True)

@@ -16,7 +16,7 @@ from tests.support.command_line import snapshot_contents
 
 AUTOMATIC_PLACEMENT = {
     "debug": "changed",  # a scalar in `globals` and in a base file
-    "rabbit.password": "changed",  # a leaf of a block that differs between the two
+    "rabbit.password": "new-secret",  # a leaf of a block that differs between the two
     "rabbit.added": 1,
     "roles": ["changed"],  # a list in both, which an array lookup unites
     "external_ntp.ntp_list": ["192.0.2.1"],
@@ -25,6 +25,7 @@ AUTOMATIC_PLACEMENT = {
     "syslog.syslog_transport": REMOVE,
     "added.nested.list": ["a"],
 }
+OTHER_NAMES = {"node.node_roles": AUTOMATIC_PLACEMENT["roles"]}
 # The block `nova` in `globals` contains Symbols, which its copy must keep.
 IN_OVERRIDE_NODE = {"syslog.syslog_port": "1514", "nova.state_path": "/changed", "use_syslog": False}
 
@@ -89,7 +90,7 @@ def test_lookups_change_only_in_the_overridden_keys(empty_cloud: Cloud, release:
     cloud.env.overrides.set_many(IN_OVERRIDE_NODE, all_nodes=True, data_source="override/node", replace=True)
     cloud.sync()
     for before, after in zip(original_results, look_up_all_keys_with_hiera(nodes, tmp_path), strict=True):
-        for kind, expected in predict_lookup_results(before, rules).items():
+        for kind, expected in predict_lookup_results(before, rules | OTHER_NAMES).items():
             assert after[kind] == expected, kind
     assert {str(state) for status in cloud.env.overrides.list() for state in status.nodes.values()} == {"synced"}
 

@@ -55,7 +55,7 @@ def test_unresponsive_node_is_reported_without_nailgun(
     member_ids: frozenset[str] | None,
 ) -> None:
     monkeypatch.setattr(sources, "open_bus", lambda _: nullcontext())
-    monkeypatch.setattr(sources, "_connect_bus_nodes", lambda *_, **__: FakeBusNodes(nodes_dir, env=5))
+    monkeypatch.setattr(sources, "MCollectiveNodes", lambda *_, **__: FakeBusNodes(nodes_dir, env=5))
     monkeypatch.setattr(Master, "list_node_ids", lambda *_: member_ids)
     synced_cli("override", "set", "use_syslog=false", "--node", 2)
     silent_tree = (nodes_dir / "node-2").rename(tmp_path / "silent")

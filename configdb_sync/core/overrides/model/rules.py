@@ -160,9 +160,10 @@ class Rule:
         return hash(self.digest)
 
     def __str__(self) -> str:
+        key = format_key(self.implied[0][0] if self.is_implied else self.key)
         if self.scope.is_level:
-            return f"the raw override of {format_key(self.key)} in {self.data_source} at {self.scope.name}"
-        return f"the {'temporary ' if self.expires_at else ''}rule on {format_key(self.key)} for {self.scope}"
+            return f"the raw override of {key} in {self.data_source} at {self.scope.name}"
+        return f"the {'temporary ' if self.expires_at else ''}rule on {key} for {self.scope}"
 
     @cached_property
     def digest(self) -> str:
