@@ -86,7 +86,9 @@ class Writes:
         """Return the values that writes give a key in these data sources, and whether one of them must be in force."""
         scopes = {"all", ROLES[node_id], node_id}
         values = [item.value for (scope, _), item in self.rules.items() if scope in scopes and item.path == path]
-        is_pinned = bool(values) and sources[0] == HIERARCHY[0]  # A rule must change at least the value in Hiera.
+        # A rule must change at least the value in Hiera, unless its key is new and the node's own document has it.
+        is_outranked = any(owner == node_id and path in item.named for (owner, _), item in self.documents.items())
+        is_pinned = bool(values) and sources[0] == HIERARCHY[0] and not (is_outranked and path not in PATHS)
         for address in product([None, node_id], sources):
             document = self.documents.get(address, RawDocument())
             values += [document.sent[path]] if path in document.named else []
@@ -210,9 +212,15 @@ class FrontEndMachine(RuleBasedStateMachine):
 
     @rule(address=ADDRESSES, path=NAMED_PATHS, copies_block=st.booleans(), then=THEN)
     def put_document(self, address: Address, path: KeyPath, copies_block: bool, then: str) -> None:
-        """Send one key with a new value, either alone or in a copy of its block."""
+        """Send one key with a new value, either alone or in a copy of its block.
+
+        The environment's copy has only the leaves that all nodes share, because one node's own values are refused.
+        """
         node_id, source = address
-        leaves = find_leaves(self.read_effective(node_id or 1), source, path[0]) if copies_block else {}
+        members = [node_id] if node_id else ROLES
+        first, *others = (find_leaves(self.read_effective(member), source, path[0]) for member in members)
+        shared = {key: value for key, value in first.items() if all(other.get(key) == value for other in others)}
+        leaves = shared if copies_block else {}
         self.plays[address] = leaves | {path: self.generate_value()}
         self.put_leaves(address, self.plays[address], then, new_path=path)
 
@@ -289,7 +297,7 @@ class FrontEndMachine(RuleBasedStateMachine):
         return {source: self.call("GET", (node_id, source), "values?effective") for source in HIERARCHY}
 
     def read_last_revision(self) -> int:
-        entries = self.env.history.list().entries
+        entries = self.env.history.list(limit=1000).entries
         return max((entry.change.revision for entry in entries if isinstance(entry, ChangeEntry)), default=0)
 
     @contextmanager
@@ -345,9 +353,10 @@ class FrontEndMachine(RuleBasedStateMachine):
                 is_named, is_pinned = path in old.named, path in old.pinned
             else:
                 is_pinned = path == new_path or (len(path) == 1 and self.is_hooked)
-                is_named = len(path) == 1 or any(
-                    find_leaves(item, source, path[0]).get(path) != value for item in files
-                )
+                is_current = all(find_leaves(item, source, path[0]).get(path) == value for item in files)
+                # A pinned leaf that is edited to another rule's value stays pinned.
+                is_edited_pin = path in old.named and not value.startswith("fuel")
+                is_named = len(path) == 1 or is_edited_pin or not is_current
             new.named |= {path} if is_named else set()
             new.pinned |= {path} if is_pinned else set()
         with self.record_change():
@@ -363,6 +372,8 @@ class FrontEndMachine(RuleBasedStateMachine):
                 source: build_mapping({path: self.generate_value("fuel") for path in PATHS})
                 for source in FUEL_SOURCES[1]
             }
+            # Fuel's globals task copies this password, and a sync relies on that when an override of it ends.
+            blocks["globals"]["rabbit"]["password"] = blocks["astute"]["rabbit"]["password"]
             self.fuel = {node_id: {name: blocks[name] for name in names} for node_id, names in FUEL_SOURCES.items()}
             for node_id, files in self.fuel.items():
                 for source, document in files.items():
