@@ -19,7 +19,7 @@ from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.report.warnings import WarningKind
 from configdb_sync.core.overrides.validate.option_text import check_option_text
-from configdb_sync.core.overrides.validate.secrets import check_visible
+from configdb_sync.core.overrides.validate.secret_values import check_visible
 from configdb_sync.core.overrides.validate.values import InvalidRuleError, UnknownKeyError
 from configdb_sync.errors import BusError, SettingsError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply

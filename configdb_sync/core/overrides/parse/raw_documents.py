@@ -31,7 +31,7 @@ from configdb_sync.core.overrides.model.rules import Rule, Scope, Target
 from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.render.rendering import find_base_block, get_block_value, get_blocks, render
 from configdb_sync.core.overrides.report.results import RawResult
-from configdb_sync.core.overrides.validate.keys import resolve_key
+from configdb_sync.core.overrides.validate.key_spelling import resolve_key
 from configdb_sync.core.overrides.validate.raw_blocks import select_replaced_rules
 from configdb_sync.core.overrides.validate.rules import Proposal
 from configdb_sync.core.overrides.validate.values import check_no_mask, check_reason

@@ -23,7 +23,7 @@ from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEd
 from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.report.results import RawResult
-from configdb_sync.core.overrides.validate.keys import resolve_key
+from configdb_sync.core.overrides.validate.key_spelling import resolve_key
 from configdb_sync.core.overrides.validate.types import convert_value
 from configdb_sync.core.overrides.validate.values import TypeMismatchError, UnknownKeyError, check_booleans
 from configdb_sync.errors import SettingsError

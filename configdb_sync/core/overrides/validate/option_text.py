@@ -5,7 +5,7 @@ import re
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
 from configdb_sync.basics.hiera.option_files import OSLO_CONFIG_TYPES
 from configdb_sync.core.overrides.options.service_options import normalize_type
-from configdb_sync.core.overrides.validate.secrets import IsSecret
+from configdb_sync.core.overrides.validate.secret_values import IsSecret
 from configdb_sync.core.overrides.validate.values import InvalidRuleError
 
 _SUBSTITUTION = re.compile(

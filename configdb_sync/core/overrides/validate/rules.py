@@ -33,7 +33,7 @@ from configdb_sync.core.overrides.render.rendering import (
     is_for_missing_service,
 )
 from configdb_sync.core.overrides.report.rule_readers import describe_fragment, find_fragment_readers
-from configdb_sync.core.overrides.validate.secrets import IsSecret, check_not_erased
+from configdb_sync.core.overrides.validate.secret_values import IsSecret, check_not_erased
 from configdb_sync.core.overrides.validate.types import TYPE_NAMES, convert_value, explain_type
 from configdb_sync.core.overrides.validate.values import (
     InvalidRuleError,

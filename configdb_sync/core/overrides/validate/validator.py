@@ -20,8 +20,8 @@ from configdb_sync.core.overrides.render.derived_values import list_other_names
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import get_blocks
 from configdb_sync.core.overrides.store.storage import OverrideStorage
-from configdb_sync.core.overrides.validate import keys, secrets
 from configdb_sync.core.overrides.validate.interpolation import Interpolator, check_expressions
+from configdb_sync.core.overrides.validate.key_spelling import check_new_names, resolve_key, resolve_rule
 from configdb_sync.core.overrides.validate.option_text import check_option_text
 from configdb_sync.core.overrides.validate.option_validation import find_mistake, list_option_queries
 from configdb_sync.core.overrides.validate.ownership import is_in_the_way
@@ -31,6 +31,13 @@ from configdb_sync.core.overrides.validate.rules import (
     check_proposal,
     find_parent_rules,
     validate_and_convert_value,
+)
+from configdb_sync.core.overrides.validate.secret_values import (
+    check_not_logged,
+    check_visible,
+    has_secret_parameter,
+    iter_secret_parameters,
+    omit_consent,
 )
 from configdb_sync.core.overrides.validate.values import UnknownKeyError, check_booleans
 from configdb_sync.core.readers.model import ReaderMap
@@ -94,9 +101,9 @@ class Validator:
         """Return a proposal with its keys as the nodes' files spell them."""
         rule = proposal.rule
         resolve = partial(
-            keys.resolve_key, scope=rule.scope, source=rule.data_source, nodes=nodes, interpolator=self.interpolator
+            resolve_key, scope=rule.scope, source=rule.data_source, nodes=nodes, interpolator=self.interpolator
         )
-        rule, spelling = keys.resolve_rule(rule, proposal.spelling, resolve)
+        rule, spelling = resolve_rule(rule, proposal.spelling, resolve)
         return replace(proposal, rule=rule, spelling=spelling, named=list(map(resolve, proposal.named)))
 
     def validate(self, proposal: Proposal, nodes: Sequence[NodeData], *, is_new: bool = True) -> Rule | None:
@@ -123,11 +130,11 @@ class Validator:
             rule = self._validate_value(proposal, nodes)
         check_booleans(rule.key, rule.value, proposal.spelling, self._iter_current_values(rule, nodes))
         is_sensitive = rule.sensitive or rule.key in self.find_secret_keys(rule, nodes)
-        stored = secrets.omit_consent(rule)
+        stored = omit_consent(rule)
         if stored is None:
             return None
-        parameters = secrets.iter_secret_parameters(stored, partial(self._is_secret, rule, nodes))
-        implied = [*list_implied_names(stored), *(pair for pair in parameters if secrets.has_secret_parameter(pair[0]))]
+        parameters = iter_secret_parameters(stored, partial(self._is_secret, rule, nodes))
+        implied = [*list_implied_names(stored), *(pair for pair in parameters if has_secret_parameter(pair[0]))]
         is_replacing = stored.replace and isinstance(stored.value, dict)
         return replace(stored, sensitive=is_sensitive, replace=is_replacing, implied=tuple(implied))
 
@@ -157,7 +164,7 @@ class Validator:
     def _validate_value(self, proposal: Proposal, nodes: Sequence[NodeData]) -> Rule:
         rule = proposal.rule
         read_samples, is_secret = partial(self._read_samples, rule.scope), partial(self._is_secret, rule, nodes)
-        keys.check_new_names(rule, nodes, read_samples, self.interpolator)
+        check_new_names(rule, nodes, read_samples, self.interpolator)
         # One change may set both a mapping and a key in it. A rule that is in the way is either taken over, or the
         # reason to refuse this one.
         rules = [*self.rule_set.rules, *find_parent_rules(rule, self.proposed)]
@@ -177,7 +184,7 @@ class Validator:
             # Pinning a text that Fuel has written changes nothing about how it is read.
             if not isinstance(text, str) or any(get_value(document, key) == text for document in documents):
                 continue
-            secrets.check_visible(key, text, is_secret)
+            check_visible(key, text, is_secret)
             check_option_text(key, text, is_secret, is_meant=proposal.interpolate)
             if "%{" in text:
                 interpolator = self._future_interpolator
@@ -186,7 +193,7 @@ class Validator:
                 )
         if not proposal.new_key:
             self._check_option_names(rule, members)
-        secrets.check_not_logged(rule, [*self.rule_set.rules, *self.proposed], is_secret)
+        check_not_logged(rule, [*self.rule_set.rules, *self.proposed], is_secret)
         return rule
 
     def _check_option_names(self, rule: Rule, nodes: Sequence[Node]) -> None:
