@@ -10,8 +10,9 @@ these forms:
   the mapping's values.
 * ``{"each": MARKS}`` or ``{"items": {"0": MARKS}}``: the marks of all items of a list, or of the items at some indexes.
 
-When a file is written, an override is converted to the type that the node's file had at the same position. If all
-existing keys of a mapping or items of a list have the same type, a new key or item is converted to that type.
+When a file is written, each key and each unchanged value gets the type that it has on the node. If all existing keys of
+a mapping have the same type, a new key gets that type too. A new or changed value is never converted, because Hiera
+before version 5 returns nil for a Symbol, a date or a time.
 
 A string is converted only if it is in the canonical form for the type: ``:x`` becomes a Symbol, but ``07`` and
 ``2016-1-1`` remain strings. This ensures that reading the file again yields exactly the string stored in ConfigDB.
@@ -21,7 +22,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.jsonvalues import Json, dumps_canonical
 from configdb_sync.basics.hiera.builder import Value
 from configdb_sync.basics.hiera.scalars import MAX_DIGITS, RubyScalar, ScalarError, resolve
 
@@ -72,10 +73,7 @@ def restore_types(value: Json, marks: Marks) -> Value:
             for key, child in value.items()
         }
     if isinstance(value, list):
-        if "each" in marks:
-            return [restore_types(item, marks["each"]) for item in value]
-        marks_by_index = _mapping_or_empty(marks.get("items"))
-        return [restore_types(item, marks_by_index.get(str(index))) for index, item in enumerate(value)]
+        return [restore_types(item, _get_item_marks(marks, index)) for index, item in enumerate(value)]
     return value
 
 
@@ -83,10 +81,16 @@ def inherit_marks(value: Json, examples: Sequence[tuple[Json, Marks]]) -> Marks:
     """Return the marks for ``value``, taking those of each key from the first example that has the key.
 
     Hiera merges the same block from several files, and the integer ``7`` in one is not the string ``"7"`` in another.
+    A string that differs from its example gets no mark.
     """
+    if not any(marks for _, marks in examples):
+        return None
+    first_example, first_marks = examples[0]
+    if isinstance(value, list) and isinstance(first_example, list):
+        return _inherit_item_marks(value, first_example, _mapping_or_empty(first_marks))
     mappings = [(example, _mapping_or_empty(marks)) for example, marks in examples if isinstance(example, dict)]
-    if not (isinstance(value, dict) and any(marks for _, marks in mappings)):
-        return examples[0][1] if examples else None
+    if not (isinstance(value, dict) and mappings):
+        return first_marks if value == first_example else None
     key_kinds, value_marks = {}, {}
     for key, child in value.items():
         owners = [(example, marks) for example, marks in mappings if key in example]
@@ -95,6 +99,28 @@ def inherit_marks(value: Json, examples: Sequence[tuple[Json, Marks]]) -> Marks:
         children = [(example[key], _mapping_or_empty(marks.get("values")).get(key)) for example, marks in owners]
         value_marks[key] = inherit_marks(child, children)
     return {"keys": key_kinds, "values": value_marks}
+
+
+def inherit_block_marks(block: Json, examples: Sequence[tuple[Json, Marks]]) -> dict[str, Marks]:
+    """Like ``inherit_marks``, but for a top-level key, whose marks are those of its ``key`` and of its ``value``."""
+    values = [(example, _mapping_or_empty(marks).get("value")) for example, marks in examples]
+    return {**_mapping_or_empty(examples[0][1]), "value": inherit_marks(block, values)}
+
+
+def _inherit_item_marks(items: list[Json], old_items: list[Json], marks: Mapping[str, Marks]) -> Marks:
+    """Match the items by value, because they may have moved. A changed item resembles the one at its index most."""
+    examples = [(item, _get_item_marks(marks, index)) for index, item in enumerate(old_items)]
+    examples_by_text = {dumps_canonical(example[0]): example for example in examples}
+    item_marks = []
+    for index, item in enumerate(items):
+        replaced = examples[index : index + 1]
+        equal = None if replaced and replaced[0][0] == item else examples_by_text.get(dumps_canonical(item))
+        item_marks.append(inherit_marks(item, [equal] if equal else [*replaced, *examples[:1]]))
+    return _combine_item_marks(item_marks)
+
+
+def _get_item_marks(marks: Mapping[str, Marks], index: int) -> Marks:
+    return marks["each"] if "each" in marks else _mapping_or_empty(marks.get("items")).get(str(index))
 
 
 def restore_key_type(key: str, kind: object) -> str | RubyScalar:

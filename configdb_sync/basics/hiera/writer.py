@@ -17,7 +17,7 @@ In the following cases, the file cannot be restored key by key, so its entire te
 * The name of a changed key is the empty string, which is reserved for ``ENTIRE_FILE``.
 
 The target is JSON, so it lacks Ruby types such as Symbols (see ``type_marks``). The types are looked up first in the
-original, then in the current file, and finally in the ``marks`` argument.
+original, then in the ``marks`` argument, and finally in the current file.
 """
 
 import hashlib
@@ -34,7 +34,7 @@ from configdb_sync.basics.hiera.entry_text import edit_entry, move_changed_ancho
 from configdb_sync.basics.hiera.errors import build_document_error
 from configdb_sync.basics.hiera.file_text import FileText, UnsupportedLayoutError
 from configdb_sync.basics.hiera.splitter import BOM, decode
-from configdb_sync.basics.hiera.type_marks import inherit_marks, restore_key_type, restore_types, to_json
+from configdb_sync.basics.hiera.type_marks import inherit_block_marks, restore_key_type, restore_types, to_json
 from configdb_sync.errors import DocumentError
 
 ENTIRE_FILE = ""
@@ -137,9 +137,9 @@ def rewrite_document(
 ) -> Rewrite:
     """Rewrite a file so that it contains ``target``.
 
-    ``original_texts`` comes from the previous rewrite of the file, if any. ``marks`` specifies Ruby types by top-level
-    key (see ``type_marks``), and is used where the file itself does not determine the type. Raises ``DocumentError`` if
-    ``target`` cannot be written as YAML for Ruby.
+    ``original_texts`` comes from the previous rewrite of the file, if any. ``marks`` has the target's Ruby types by
+    top-level key (see ``type_marks``), and is used where the file itself does not determine the type. Raises
+    ``DocumentError`` if ``target`` cannot be written as YAML for Ruby.
 
     ``base_values`` is the file's data without overrides. It tells the overrides from other programs' edits within a
     top-level key. Omit it if the file was generated again, so that an edited key's current text becomes its original.
@@ -162,19 +162,36 @@ def rewrite_document(
     original = _restore_original(reader, current, current_text, original_texts or {}, base_values)
     if _has_same_values(original, target):
         return Rewrite(original.raw, {})
-    original_marks = {**dict.fromkeys(original.values), **original.get_type_marks()}
-    for key, other_marks in (marks or {}).items():
-        if key in target and not is_json_equal(original.values.get(key, target[key]), target[key]):
-            own_marks = original_marks[key] or {}
-            examples = [(original.values[key], own_marks.get("value")), (target[key], other_marks.get("value"))]
-            original_marks[key] = {**own_marks, "value": inherit_marks(target[key], examples)}
-    renderer = _KeyRenderer(reader, target, {**(marks or {}), **current.get_type_marks(), **original_marks})
+    renderer = _KeyRenderer(reader, target, _choose_marks(target, marks or {}, original, current, base_values))
     file_text = current_text if original is current else reader.parse_file_text(original.raw)
     if file_text is not None and (rewrite := _rewrite_by_key(renderer, original, file_text)):
         return rewrite
     # The keys cannot be edited separately, so the formatting cannot be preserved.
     style = YamlStyle() if file_text is None else replace(file_text.style, newline="\n")
     return _build_entire_rewrite(_render_entire_file(renderer, style), original.raw.decode("utf-8"))
+
+
+def _choose_marks(
+    target: Mapping[str, Json],
+    marks: Mapping[str, Json],
+    original: HieraDocument,
+    current: HieraDocument,
+    base_values: Mapping[str, Json] | None,
+) -> dict[str, Json]:
+    """Return the target's Ruby types by top-level key."""
+    original_marks, current_marks = original.get_type_marks(), current.get_type_marks()
+    # In a file that a sync created, even the original holds overrides.
+    own_keys = original.values.keys() & (original.values if base_values is None else base_values)
+    sources = [
+        (original.values, original_marks, own_keys),
+        (target, marks, marks),
+        (current.values, current_marks, current_marks),
+    ]
+    return {
+        key: inherit_block_marks(target[key], examples)
+        for key in target.keys() & {*original_marks, *marks, *current_marks}
+        if (examples := [(values[key], found.get(key)) for values, found, keys in sources if key in keys])
+    }
 
 
 def _restore_original(

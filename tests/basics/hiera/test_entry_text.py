@@ -38,7 +38,7 @@ EDITS = {
     "single quotes": ("'a': '1.1'", "'a': 'it''s'"),
     "double quotes": ('a: "é"\nb: é', 'a: "x"\nb: é'),
     "empty": ("a: # none\nb: no", "a: 1 # none\nb: no"),
-    "tag": ("a: !ruby/sym undef\nb: !ruby/sym undef", "a: :other\nb: !ruby/sym undef"),
+    "tag": ("a: !ruby/sym undef\nb: !ruby/sym undef", 'a: ":other"\nb: !ruby/sym undef'),
     "integer key": ("1: yes\n2: yes", "1: false\n2: yes"),
     "several values": ("a: no\nb: no\nc: \n    d: 0x10", "a: true\nb: no\nc: \n    d: 2"),
     "added key": ("a:\n     b: no\n# c\nc: ~", "a:\n     b: no\n     new: 1\n# c\nc: ~"),

@@ -291,9 +291,18 @@ def test_overridden_key_takes_its_ruby_types_from_the_original_text() -> None:
     assert first.raw == b"s: plain\nt: 2016-01-01\nm:\n  1: x\n:k: 2\n"
     reader = HieraReader()
     second = rewrite_document(
-        reader.read(first.raw), {"s": ":other", "t": "x", "m": {"1": ":b", "2": ":c"}, ":k": 3}, first.original_texts
+        reader.read(first.raw), {"s": ":other", "t": "x", "m": {"1": ":a", "2": ":a"}, ":k": 3}, first.original_texts
     )
-    assert second.raw == b's: :other\nt: x\nm:\n  1: :b\n  2: ":c"\n:k: 3\n'
+    assert second.raw == b's: ":other"\nt: x\nm:\n  1: :a\n  2: ":a"\n:k: 3\n'
+
+
+def test_list_items_keep_their_types_when_they_move() -> None:
+    raw = b"l:\n- :a\n- ':b'\n- 2016-01-31\nm:\n- :k: :undef\n  id: 1\n"
+    items = [{":k": ":undef", "id": 2}, {":k": ":new"}]
+    rewrite = rewrite_and_check(raw, {"l": [":new", ":a", ":b", "2016-01-31", "2017-01-01"], "m": items})
+    assert rewrite.raw == (
+        b'l:\n- ":new"\n- :a\n- \':b\'\n- 2016-01-31\n- "2017-01-01"\nm:\n- :k: :undef\n  id: 2\n- :k: ":new"\n'
+    )
 
 
 def test_new_key_takes_its_ruby_types_from_the_given_marks() -> None:

@@ -44,7 +44,7 @@ def test_digits_with_commas_are_an_integer_unless_quoted(ruby: RubyOracle) -> No
     assert round_trips_through_ruby(ruby, {"a": "1,000"})
 
 
-def test_symbols_and_colon_strings_keep_their_types(ruby: RubyOracle) -> None:
+def test_only_keys_and_unchanged_values_stay_symbols(ruby: RubyOracle) -> None:
     raw = b":merge_behavior: :deeper\n:hierarchy:\n  - :a\nplain: x\n"
     document = HieraReader().read(raw)
     assert document.values == {":merge_behavior": ":deeper", ":hierarchy": [":a"], "plain": "x"}
@@ -55,8 +55,8 @@ def test_symbols_and_colon_strings_keep_their_types(ruby: RubyOracle) -> None:
     target = {**document.values, ":merge_behavior": ":native", ":hierarchy": [":a", ":b c"], "plain": ":99"}
     ruby_value = ruby.read_one(rewrite_document(document, target).raw)
     assert ruby_value["h"] == [
-        [{"y": "merge_behavior"}, {"y": "native"}],
-        [{"y": "hierarchy"}, {"a": [{"y": "a"}, {"y": "b c"}]}],
+        [{"y": "merge_behavior"}, {"s": ":native"}],
+        [{"y": "hierarchy"}, {"a": [{"y": "a"}, {"s": ":b c"}]}],
         [{"s": "plain"}, {"s": ":99"}],
     ]
 
@@ -280,13 +280,13 @@ def test_dates_and_times_round_trip_as_iso_strings(ruby: RubyOracle) -> None:
     target = {
         "d": "2017-01-01",
         "t": "2016-01-01",
-        "l": ["2017-01-01T10:00:00.5Z", "2017-1-1T1:00:00Z"],
+        "l": ["2017-01-01T10:00:00.5Z", "2016-01-01T10:00:00Z"],
         "2016-02-03": 1,
     }
     assert ruby.read_one(rewrite_document(document, target).raw)["h"] == [
-        [{"s": "d"}, {"d": "2017-01-01"}],
+        [{"s": "d"}, {"s": "2017-01-01"}],
         [{"s": "t"}, {"s": "2016-01-01"}],
-        [{"s": "l"}, {"a": [{"t": ["2966529601/2", 0, True]}, {"s": "2017-1-1T1:00:00Z"}]}],
+        [{"s": "l"}, {"a": [{"s": "2017-01-01T10:00:00.5Z"}, {"t": ["1451642400/1", 0, True]}]}],
         [{"d": "2016-02-03"}, {"i": "1"}],
     ]
 

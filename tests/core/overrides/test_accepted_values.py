@@ -3,6 +3,7 @@
 import json
 import random
 from collections.abc import Iterator
+from datetime import UTC, date, datetime
 from pathlib import Path
 from typing import Any
 
@@ -291,13 +292,30 @@ def test_option_may_become_a_fraction_unless_fuel_has_an_integer(cloud: Cloud) -
         cloud.env.overrides.set(quota, 2.5, node=2)
 
 
+class Symbol(str):
+    """A Ruby Symbol with a tag. Ruby also reads the string ``:fast`` as a Symbol, because PyYAML does not quote it."""
+
+    __slots__ = ()
+
+
+class RubyDumper(yaml.SafeDumper):
+    """Writes Symbols as Puppet 3 does."""
+
+
+RubyDumper.add_representer(Symbol, lambda dumper, name: dumper.represent_scalar("!ruby/sym", str(name)))
+
 # A leaf in a file, and the values that a tool may send for it, each with what it means.
 LEAVES = [
     (20, [(40, 40), (40.0, 40), ("40", 40), (2.5, None), ("many", None)]),
     ("2", [(3, "3"), (3.0, "3"), ("0027", "0027"), ("1,000", "1,000"), ([3], None)]),
     (True, [("false", False), (False, False), (0, None)]),
     ("text", [("22:22", "22:22"), ("%{x}", None), ("", ""), ("a: #b", "a: #b"), (1.5, "1.5"), ("~", "~")]),
-    (":fast", [("slow", "slow")]),
+    (":fast", [("slow", "slow"), (":slow", ":slow")]),
+    (Symbol("fast"), [("slow", "slow"), (":slow", ":slow"), (":undef", ":undef")]),
+    (Symbol("undef"), [(":slow", ":slow"), (False, False), (256, 256)]),
+    ([Symbol("a"), Symbol("b")], [([":c", "d"], [":c", "d"])]),
+    (date(2016, 1, 31), [("2017-02-01", "2017-02-01"), ("never", "never")]),
+    (datetime(2016, 1, 31, 10, tzinfo=UTC), [("2017-02-01T10:00:00Z", "2017-02-01T10:00:00Z")]),
     ("%{alias('base.tls')}", [("false", False), (False, False), ("maybe", None)]),
     ("%{alias('base.size')}", [(40.0, 40), ("7", 7)]),
     ("%{hiera('base.size')}", [(40.0, "40")]),
@@ -324,6 +342,13 @@ def build_content(generator: random.Random, block: Any, share: float) -> Any:
     return {"<<": content} if generator.random() < 0.2 else content
 
 
+def mark_strings(value: Any) -> Any:
+    """Return a value as ``look_up_with_hiera`` reports it."""
+    if isinstance(value, list):
+        return list(map(mark_strings, value))
+    return f"string {value}" if isinstance(value, str) and value.startswith(":") else value
+
+
 def get_path_in_hiera(path: KeyPath) -> KeyPath:
     return tuple(NAMES_IN_HIERA.get(name, name) for name in path)
 
@@ -340,10 +365,13 @@ def test_hiera_returns_what_was_meant_and_nothing_else_changes(
     astute |= {f"alias_of_{key}": astute[key] for key in blocks}
     hiding = {key: build_content(generator, block, 0.6) for key, block in blocks.items() if generator.random() < 0.5}
     for source, document in (("astute", astute), ("globals", hiding)):
-        cloud.path(2, source).write_text(yaml.safe_dump(document, sort_keys=False).replace("'<<':", "<<:"))
+        cloud.path(2, source).write_text(
+            yaml.dump(document, Dumper=RubyDumper, sort_keys=False).replace("'<<':", "<<:")
+        )
+    original_files = [cloud.path(2, source).read_bytes() for source in ("astute", "globals")]
     cloud.sync()
     keys = [key for key in astute if "." not in key]
-    expected, sent = look_up_with_hiera(cloud, keys, tmp_path), {}
+    expected, sent, states = look_up_with_hiera(cloud, keys, tmp_path), {}, {"synced"}
 
     for index, (key, block) in enumerate(blocks.items()):
         front_end = FRONT_ENDS[index % len(FRONT_ENDS)]
@@ -353,8 +381,31 @@ def test_hiera_returns_what_was_meant_and_nothing_else_changes(
         sent[key] = front_end, path, value, astute[key], hiding.get(key)
         assert (refusal is None) == (meant is not None), (refusal, sent[key])
         if refusal is None:
-            expected[key] = [replace_value(result, path[1:], meant) for result in expected[key]]
+            first = merged = mark_strings(meant)
+            if isinstance(meant, list) and front_end not in RULE_FRONT_ENDS and key in hiding:
+                merged = [None, *first]  # A raw write names one file, and a merge adds the items of the other.
+                states.add("shadowed")
+            results = zip(expected[key], (first, merged), strict=True)
+            expected[key] = [replace_value(result, path[1:], new) for result, new in results]
     cloud.sync()
     for key, results in look_up_with_hiera(cloud, keys, tmp_path).items():
         assert json.dumps(results, sort_keys=True) == json.dumps(expected[key], sort_keys=True), sent.get(key)
-    assert {state.state for status in cloud.env.overrides.list() for state in status.nodes.values()} == {"synced"}
+    assert {state.state for status in cloud.env.overrides.list() for state in status.nodes.values()} == states
+    cloud.env.overrides.clear()
+    cloud.sync()
+    assert [cloud.path(2, source).read_bytes() for source in ("astute", "globals")] == original_files
+
+
+@pytest.mark.slow
+def test_copy_of_a_block_has_symbols_only_where_no_rule_replaces_them(cloud: Cloud, tmp_path: Path) -> None:
+    overrides = cloud.env.overrides
+    cloud.path(2, "globals").write_text("net:\n  a: :undef\n  b: :undef\n  c: 2016-01-31\n")
+    cloud.sync()
+    overrides.set("net.a", ":first", node=2)
+    overrides.set("net.c", "2017-02-01", node=2, data_source="override/node")
+    cloud.sync()
+    expected = {"a": "string :first", "b": None, "c": "2017-02-01"}
+    assert look_up_with_hiera(cloud, ["net"], tmp_path)["net"] == [expected, expected]
+    overrides.unset("net.a", node=2)
+    cloud.sync()
+    assert look_up_with_hiera(cloud, ["net"], tmp_path)["net"] == [expected | {"a": None}] * 2

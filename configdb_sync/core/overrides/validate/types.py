@@ -11,6 +11,8 @@ from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.validate.values import TypeMismatchError, parse_scalar
 
 TYPE_NAMES = {bool: "boolean", int: "number", float: "number", str: "string", list: "list", dict: "mapping"}
+_UNDEF = ":undef"
+"""The Ruby Symbol that Puppet 3 writes for an undefined value, and that Hiera returns as nil."""
 _PLAIN_ITEMS = re.compile(r"[\w./][\w.:/-]*(, *[\w./][\w.:/-]*)*")
 
 
@@ -19,7 +21,7 @@ def convert_value(key: KeyPath, value: Json, replaced_values: Sequence[JsonOrAbs
 
     See ``Proposal`` for ``spelling``. Raises ``TypeMismatchError`` if there is no unambiguous conversion.
     """
-    old_values = [old_value for old_value in replaced_values if old_value is not None and old_value is not ABSENT]
+    old_values = [old for old in replaced_values if old is not ABSENT and old not in (None, _UNDEF)]
     if any(isinstance(old_value, bool | int | float) for old_value in old_values):
         # If only some nodes have `"true"`, it stands for the boolean that the others have.
         old_values = [parse_scalar(old) if isinstance(old, str) else old for old in old_values]

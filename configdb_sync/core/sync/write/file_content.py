@@ -7,9 +7,9 @@ import hashlib
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
-from configdb_sync.basics.common.jsonvalues import Json, dumps
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, dumps, is_json_equal
 from configdb_sync.basics.hiera.marker import replace_marker
-from configdb_sync.basics.hiera.type_marks import inherit_marks
+from configdb_sync.basics.hiera.type_marks import inherit_block_marks
 from configdb_sync.basics.hiera.writer import (
     OriginalText,
     Rewrite,
@@ -70,7 +70,7 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
         file_digests=(new_digest,),
         overridden=overridden,
         original_texts=new_texts if overridden else {},
-        marks=_collect_type_marks(source, overridden),
+        marks=_collect_type_marks(decision, overridden),
         # A file that a sync created must no longer be deleted automatically once it contains base values.
         created=is_created and not decision.node_values.values_in_file,
         ambiguous_keys=decision.ambiguous_keys,
@@ -86,7 +86,7 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
             file_digests=(old_digest, new_digest),
             overridden=decision.overridden,
             original_texts=merge_original_texts(old_texts, new_texts),
-            marks=_collect_type_marks(source, decision.overridden),
+            marks=_collect_type_marks(decision, decision.overridden),
             created=confirmed_record.created or _was_created(source),
         )
     return PreparedWrite(pending_record, confirmed_record, content)
@@ -104,18 +104,21 @@ def find_inherited_marks(
     if rendering is None or decision.file_action is FileAction.NONE:
         return marks
     source = decision.source.data_source
-    documents = {name: other.source.document for name, other in decisions.items() if other.source.document}
     for key, block in rendering.overrides.get(source, {}).items():
         base_source = find_base_source(rendering.data, get_blocks(rendering.data.values, key), source, key)
-        names = (name for name in (base_source, *rendering.data.hierarchy) if name in documents)
-        found = [document for name in names if key in (document := documents[name]).values]
-        all_marks = [document.get_type_marks().get(key, {}) for document in found]
-        if any(all_marks):
-            examples = [
-                (document.values[key], own.get("value")) for document, own in zip(found, all_marks, strict=True)
-            ]
-            marks[key] = {**all_marks[0], "value": inherit_marks(block, examples)}
+        others = (decisions[name] for name in (base_source, *rendering.data.hierarchy) if name in decisions)
+        examples = [example for other in others if (example := _find_base_block(other, key))]
+        if any(block_marks for _, block_marks in examples):
+            marks[key] = inherit_block_marks(block, examples)
     return marks
+
+
+def _find_base_block(decision: Decision, key: str) -> tuple[Json, Json] | None:
+    """Return a top-level key's base value in a file with its Ruby types, which an override may have displaced."""
+    source, base_values = decision.source, decision.node_values.values_in_file
+    if source.document is None or key not in base_values:
+        return None
+    return base_values[key], _collect_type_marks(decision, [key]).get(key)
 
 
 def _render_file(decision: Decision, inherited_marks: Mapping[str, Json]) -> Rewrite | None:
@@ -125,7 +128,6 @@ def _render_file(decision: Decision, inherited_marks: Mapping[str, Json]) -> Rew
         rewrite = Rewrite(render_new_file(decision.target, inherited_marks), {})
     elif decision.file_action is FileAction.REPLACE and document is not None:
         original_texts = {} if source.record is None else source.record.original_texts
-        marks = {} if source.record is None else source.record.marks
         base_values = None
         if document.marker is not None:
             # The marker shows that the file was at most edited since the last write, and not generated again.
@@ -133,7 +135,7 @@ def _render_file(decision: Decision, inherited_marks: Mapping[str, Json]) -> Rew
             document = document.reader.read(replace_marker(document.raw, None))
         else:
             original_texts = drop_outdated_texts(original_texts, document.values, decision.node_values.values_in_file)
-        rewrite = rewrite_document(document, decision.target, original_texts, {**marks, **inherited_marks}, base_values)
+        rewrite = rewrite_document(document, decision.target, original_texts, inherited_marks, base_values)
     else:
         return None
     return replace(rewrite, raw=replace_marker(rewrite.raw, decision.marker))
@@ -144,12 +146,17 @@ def _was_created(source: SourceDocument) -> bool:
     return source.file is not None and source.record is not None and source.record.created
 
 
-def _collect_type_marks(source: SourceDocument, overridden_keys: Collection[str]) -> Mapping[str, Json]:
+def _collect_type_marks(decision: Decision, overridden_keys: Collection[str]) -> Mapping[str, Json]:
     """Return the Ruby types, such as Symbol, used in the base values of the overridden keys.
 
-    Types from the sync record take precedence, because the file may contain the override instead of the base value.
+    Where the file contains an override instead of the base value, the types come from the sync record.
     """
-    recorded_marks = {} if source.record is None else source.record.marks
+    source, base_values = decision.source, decision.node_values.values_in_file
+    recorded_marks = {
+        key: mark
+        for key, mark in ({} if source.record is None else source.record.marks).items()
+        if not is_json_equal(source.file_values.get(key, ABSENT), base_values.get(key, ABSENT))
+    }
     file_marks = {} if source.document is None else source.document.get_type_marks()
     return {key: mark for key, mark in {**file_marks, **recorded_marks}.items() if key in overridden_keys}
 
