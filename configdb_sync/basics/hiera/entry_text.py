@@ -40,14 +40,21 @@ from configdb_sync.basics.hiera.events import (
     iter_events,
     resolve_scalar_event,
 )
-from configdb_sync.basics.hiera.file_text import UnsupportedLayoutError, find_last_line_end, split_line_end
+from configdb_sync.basics.hiera.file_text import (
+    NEWLINE,
+    UnsupportedLayoutError,
+    find_last_line_end,
+    find_line_start,
+    split_line_end,
+    strip_newline,
+)
 from configdb_sync.basics.hiera.scalars import MERGE, RubyScalar, ScalarError
 from configdb_sync.basics.hiera.type_marks import to_json
 
-_GAP = re.compile(r"(?:[ \t\r\n]|#[^\n]*\n)*")
+_GAP = re.compile(r"(?:[ \t\r\n]|#[^\r\n]*[\r\n])*")
 _COLON = re.compile(r"[ \t]*:")
 _COMMENT = re.compile(r"[ \t]+#[^\r\n]*")
-_LITERAL_START = re.compile(r"\|[-+]?(?:[ \t][^\n]*)?\r?\n(?P<indent> +)\S")
+_LITERAL_START = re.compile(r"\|[-+]?(?:[ \t][^\r\n]*)?(?:\r\n?|\n)(?P<indent> +)\S")
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +102,7 @@ class _Layout:
         return self.head + (body.lstrip(" \r\n") if self.is_compact else body)
 
     def split_lines(self, line_end: str) -> tuple[_Layout, list[_Entry]]:
-        """Move the first newline of each ``lead`` to the text before it, so that a line keeps its LF or CRLF.
+        """Move the first newline of each ``lead`` to the text before it, so that a line keeps its line end.
 
         Returns the layout with the new head, and the children. The last child ends with ``line_end``.
         """
@@ -119,7 +126,7 @@ def edit_entry(text: str, old: Value, new: Value, style: YamlStyle) -> str:
     """
     if is_json_equal(old, new):
         return text
-    style = replace(style, newline="\r\n" if text.endswith("\r\n") else "\n")
+    style = replace(style, newline=text[len(strip_newline(text)) :] or "\n")
     layout = _split_entry(text.removesuffix(style.newline), style)
     try:
         if new and isinstance(new, dict) and isinstance(old, dict) and layout.has_children(MAPPING):
@@ -192,7 +199,7 @@ def _replace_value(layout: _Layout, value: Value, style: YamlStyle) -> str:
     start, column, quote = event.start_mark.index, _measure_indent(text), _get_quote(event)
     anchor = f" &{event.anchor}" if event.anchor and type(event) is not ALIAS else ""
     if _is_block_collection(event) or quote in {"|", ">"}:
-        first_line, _, _ = text[len(label) :].partition("\n")
+        first_line, _ = split_line_end(text[len(label) :])
         match = None if layout.is_compact else _COMMENT.search(first_line)
     else:
         match = _COMMENT.match(text, layout.value_end) or _COMMENT.match(text, len(label))
@@ -268,7 +275,7 @@ def _restore_keys(
             restored.append(child)
         else:
             # An override added this key, so any comment above it is someone else's.
-            restored.append(_Entry("", child.lead.removesuffix("\n").removesuffix("\r")))
+            restored.append(_Entry("", strip_newline(child.lead)))
         restored += removed_after.pop(child.key, [])
     return restored
 
@@ -351,8 +358,8 @@ def _add_children(layout: _Layout, nodes: list[tuple[Any, int]], style: YamlStyl
     text, scalar_cache = layout.text, ScalarCache()
     is_mapping = type(layout.event) is MAPPING
     first_start = layout.event.end_mark.index  # The start event ends at the first key or dash.
-    is_compact = "\n" not in text[:first_start]
-    head_end = first_start if is_compact else len(text[: text.index("\n")].removesuffix("\r"))
+    first_newline = NEWLINE.search(text, 0, first_start)
+    head_end = first_newline.start() if first_newline else first_start
 
     children: list[_Entry] = []
     offset = head_end
@@ -365,12 +372,12 @@ def _add_children(layout: _Layout, nodes: list[tuple[Any, int]], style: YamlStyl
             _, value_end = nodes[index + 1]
         elif is_mapping or not text.startswith("-", start):
             raise UnsupportedLayoutError  # For example, the key is explicit (``? key``) or an alias.
-        line_start = text.rfind("\n", 0, start) + 1
+        line_start = find_line_start(text, start)
         end = find_last_line_end(text, start, value_end, len(text))
         lead = text[offset:line_start] or style.newline
         children.append(_Entry(" " * (start - line_start) + text[start:end], lead, key))
         offset = end
-    return replace(layout, head=text[:head_end], children=children, is_compact=is_compact)
+    return replace(layout, head=text[:head_end], children=children, is_compact=not first_newline)
 
 
 def _iter_child_nodes(events: Iterator[Any]) -> Iterator[tuple[Any, int]]:

@@ -28,6 +28,9 @@ from configdb_sync.basics.hiera.events import (
 from configdb_sync.basics.hiera.scalars import MERGE, ScalarError
 from configdb_sync.basics.hiera.splitter import BOM, DocumentSplitter
 
+NEWLINE = re.compile(r"\r\n?|\n")
+"""Matches a line end. YAML accepts all three forms, even in the same file."""
+
 
 @dataclass(frozen=True, slots=True)
 class KeyText:
@@ -88,7 +91,7 @@ class FileText:
         section = self.sections[index]
         line_end, rest = split_line_end(section.gap)
         lines = edit(section.text + (line_end or self.style.newline))
-        text = lines.removesuffix("\n").removesuffix("\r")
+        text = strip_newline(lines)
         edited = KeyText(section.key, text, lines[len(text) :] + rest if line_end else "")
         return replace(self, sections=(*self.sections[:index], edited, *self.sections[index + 1 :]))
 
@@ -99,7 +102,7 @@ class FileText:
         """
         last_gap = self.sections[-1].gap if self.sections else self.head
         newline = self.style.newline
-        if last_gap.endswith("\n") or not (last_gap or self.sections):
+        if last_gap.endswith(("\n", "\r")) or not (last_gap or self.sections):
             return _replace_last_gap_and_append(self, last_gap, KeyText(key, text, newline))
         return _replace_last_gap_and_append(self, last_gap + newline, KeyText(key, text, ""))
 
@@ -108,18 +111,29 @@ class FileText:
         preceding_gap = self.sections[index - 1].gap if index else self.head
         gap = self.sections[index].gap
         if gap:
-            _, _, following_lines = gap.partition("\n")
+            _, following_lines = split_line_end(gap)
             preceding_gap += following_lines
-        elif preceding_gap.endswith("\n"):
-            preceding_gap = preceding_gap.removesuffix("\n").removesuffix("\r")
+        else:
+            preceding_gap = strip_newline(preceding_gap)
         preceding_text = replace(self, sections=self.sections[:index])
         return _replace_last_gap_and_append(preceding_text, preceding_gap, *self.sections[index + 1 :])
 
 
 def split_line_end(text: str) -> tuple[str, str]:
-    """Split a text after the newline that it starts with."""
-    end, newline, rest = text.partition("\n")
-    return end + newline, rest
+    """Split a text after its first newline."""
+    end = newline.end() if (newline := NEWLINE.search(text)) else len(text)
+    return text[:end], text[end:]
+
+
+def strip_newline(text: str) -> str:
+    """Return a text without its final newline."""
+    return text.removesuffix("\n").removesuffix("\r")
+
+
+def find_line_start(text: str, offset: int) -> int:
+    """Return the offset of the line that contains ``offset``."""
+    start = text.rfind("\n", 0, offset) + 1
+    return max(start, text.rfind("\r", start, offset) + 1)
 
 
 def _replace_last_gap_and_append(file_text: FileText, last_gap: str, *new_sections: KeyText) -> FileText:
@@ -134,8 +148,7 @@ def _replace_last_gap_and_append(file_text: FileText, last_gap: str, *new_sectio
 
 
 _BLANK = " \t\r\n"
-_LONE_CARRIAGE_RETURN = re.compile(r"\r(?!\n)")
-_REST_OF_LINE = re.compile(r"[ \t]*(?:#[^\n]*)?\r?(?=\n|\Z)")
+_REST_OF_LINE = re.compile(r"[ \t]*(?:#[^\r\n]*)?(?=[\r\n]|\Z)")
 
 
 class FileTextParser:
@@ -151,13 +164,11 @@ class FileTextParser:
 
         Returns None if the keys cannot be edited individually, in which case the whole file must be rewritten. This
         happens if the file has a top-level mapping in braces (``{a: 1}``), explicit keys (``? key``), several keys on
-        one line, or unusual line break characters.
+        one line, or Unicode line breaks between its keys.
         """
         text = raw.decode("utf-8")
         head = BOM if text.startswith(BOM) else ""
         text = text.removeprefix(BOM)
-        if "\r" in text and _LONE_CARRIAGE_RETURN.search(text):
-            return None
         self._layout_cache.grow(4 * len(text))
         # Try the top-level chunks, which may be cached, and then the entire text as one chunk.
         ways_to_split = [["", text]]
@@ -194,7 +205,7 @@ class FileTextParser:
             head += layout.head
             tail = layout.tail
             sections += layout.sections
-        newline = "\r\n" if any("\r" in chunk for chunk in chunks) else "\n"
+        newline = next((match[0] for chunk in chunks if (match := NEWLINE.search(chunk))), "\n")
         return FileText(head, tuple(sections), tail, key_column or 0, YamlStyle(indent or 2, dash_offset or 0, newline))
 
     def _scan_chunk_cached(self, chunk: str) -> _ChunkLayout:
@@ -249,19 +260,18 @@ def find_last_line_end(text: str, start: int, value_end: int, next_start: int) -
     Raises ``UnsupportedLayoutError`` if other content follows on that line, or if the line ends after ``next_start``.
     """
     end = value_end
-    if end > start and text[end - 1] == "\n":
+    if end > start and text[end - 1] in "\r\n":
         # The end mark of a block scalar is after its final newline.
         end -= 2 if text.endswith("\r\n", 0, end) else 1
     else:
         rest_of_line = _REST_OF_LINE.match(text, end)
         if rest_of_line is None:
             raise UnsupportedLayoutError
-        end = rest_of_line.end() - (1 if text.endswith("\r", 0, rest_of_line.end()) else 0)
+        end = rest_of_line.end()
     if text[end - 1] in _BLANK:
         content_end = start + len(text[start:end].rstrip(_BLANK))
-        line_end = text.find("\n", content_end, end)
-        if line_end >= 0:
-            end = line_end - (1 if text[content_end:line_end].endswith("\r") else 0)
+        if newline := NEWLINE.search(text, content_end, end):
+            end = newline.start()
     if not start < end <= next_start or (end < next_start and text[end] not in "\r\n"):
         raise UnsupportedLayoutError
     return end
@@ -339,7 +349,7 @@ class _ChunkScanner:
 
     def _start_span(self, event: Any) -> None:
         key_offset = event.start_mark.index
-        line_start = self.text.rfind("\n", 0, key_offset) + 1
+        line_start = find_line_start(self.text, key_offset)
         column = key_offset - line_start
         if self.text[line_start:key_offset].strip(" ") or (self.key_column is not None and column != self.key_column):
             raise UnsupportedLayoutError

@@ -13,6 +13,7 @@ Releases up to 0.1.4 wrote plain JSON, which is still read.
 """
 
 import json
+import re
 from binascii import hexlify, unhexlify
 from codecs import BOM_UTF8
 from collections.abc import Iterator
@@ -22,6 +23,7 @@ import msgspec
 from configdb_sync.basics.hiera.keys import KeyPath
 
 _PREFIX = b"# Overridden by configdb-sync (keep this line): "
+_NEWLINE = re.compile(rb"\r\n?|\n")
 
 
 class Marker(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -69,8 +71,7 @@ def replace_marker(raw: bytes, marker: Marker | None) -> bytes:
     text = b"".join(_iter_unmarked_parts(raw.removeprefix(bom)))
     if marker is None:
         return bom + text
-    # The single-byte search is only an optimization. See ``_find_marker_line``.
-    newline = b"\r\n" if b"\r" in text and b"\r\n" in text else b"\n"
+    newline = match[0] if (match := _NEWLINE.search(text)) else b"\n"
     json_text = json.dumps(msgspec.to_builtins(marker), separators=(",", ":"))
     return bom + _PREFIX + hexlify(json_text.encode("ascii")) + newline + text
 
@@ -91,10 +92,9 @@ def _find_marker_line(text: bytes, start: int = 0) -> slice | None:
     start = text.find(b"#", start)
     if start < 0:
         return None
-    if not (start == 0 and text.startswith(_PREFIX)):
-        preceding_newline = text.find(b"\n" + _PREFIX, max(start - 1, 0))
-        if preceding_newline < 0:
-            return None
-        start = preceding_newline + 1
-    newline = text.find(b"\n", start)
-    return slice(start, len(text) if newline < 0 else newline + 1)
+    while (start := text.find(_PREFIX, start)) > 0 and text[start - 1] not in b"\r\n":
+        start += 1
+    if start < 0:
+        return None
+    newline = _NEWLINE.search(text, start)
+    return slice(start, newline.end() if newline else len(text))

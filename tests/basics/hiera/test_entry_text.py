@@ -3,6 +3,7 @@
 import copy
 import json
 import random
+import re
 import subprocess
 from collections.abc import Iterator
 from functools import reduce
@@ -29,7 +30,7 @@ from tests.support.tools import require_tool
 
 READER = HieraReader()
 SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20))]
-with_each_newline = pytest.mark.parametrize("newline", ["\n", "\r\n"], ids=["lf", "crlf"])
+with_each_newline = pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"], ids=["lf", "crlf", "cr"])
 
 EDITS = {
     "plain": ("a:   ovs  # why", "a:   lnx  # why"),
@@ -226,7 +227,8 @@ def change_randomly(rng: random.Random, values: dict[str, Any]) -> tuple[str, tu
 def list_other_lines(raw: bytes, path: tuple[Any, ...] = ()) -> list[str]:
     """Return a file's lines without those of the value at ``path``, which PyYAML locates."""
     # A dash moves to the next line if the first key of its item is removed.
-    lines = raw.decode().replace("- ", "  ").replace("-\n", "  \n").replace("-\r", "  \r").split("\n")
+    text = raw.decode().replace("- ", "  ").replace("-\n", "  \n").replace("-\r", "  \r")
+    lines = re.split(r"(?<=\n)|(?<=\r)(?!\n)", text)
     if not path:
         return lines
     node: Any = yaml.compose(raw, yaml.CSafeLoader)

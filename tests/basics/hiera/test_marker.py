@@ -13,7 +13,15 @@ from tests.basics.hiera.ruby_oracle import RubyOracle
 
 SENTENCE = b"# Overridden by configdb-sync (keep this line): "
 MARKER = Marker(changed=(("nova", "a.b"), ("line\nbreak: \x85\u2028\x7f",)), added=(("",),))
-FILES = [b"---\na: 1\n", b"a: 1", b"a: 1\r\nb: 2\r\n", b"%YAML 1.1\n---\na: 1\n", b"--- {a: 1}\n", b"  a: 1\n"]
+FILES = [
+    b"---\na: 1\n",
+    b"a: 1",
+    b"a: 1\r\nb: 2\r\n",
+    b"\na: 1\r",
+    b"%YAML 1.1\n---\na: 1\n",
+    b"--- {a: 1}\n",
+    b"  a: 1\n",
+]
 
 
 @pytest.mark.parametrize("raw", [*FILES, b"\xef\xbb\xbfa: 1\n"])
@@ -30,6 +38,13 @@ def test_ruby_ignores_the_marker(ruby: RubyOracle) -> None:
 
 def test_marker_is_found_below_lines_that_an_editor_has_added() -> None:
     assert read_marker(b"# mine\n" + replace_marker(b"a: 1\n", MARKER)) == MARKER
+
+
+@pytest.mark.parametrize("newline", [b"\r", b"\r\n"])
+def test_marker_survives_a_conversion_of_the_line_ends(newline: bytes) -> None:
+    converted = (b"# mine\n" + replace_marker(b"a: 1\n", MARKER)).replace(b"\n", newline)
+    assert read_marker(converted) == MARKER
+    assert replace_marker(converted, None) == b"# mine\na: 1\n".replace(b"\n", newline)
 
 
 def test_search_for_a_name_does_not_find_the_marker() -> None:

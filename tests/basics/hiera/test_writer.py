@@ -101,6 +101,8 @@ def test_new_keys_are_appended_and_can_be_removed_separately() -> None:
         b"a: 1",
         b"a: 1\nb: 2",
         b"a: 1\r\nb: 2",
+        b"a: 1\rb: 2\r",
+        b"a: 1 # c\rb: |\r  x",
         b"a: 1\nb: 2\n# no end",
         b"\xef\xbb\xbfa: 1\n",
         b"--- \n  a: 1\n  b: x",
@@ -133,7 +135,7 @@ def test_any_file_ending_is_restored(raw: bytes) -> None:
 
 
 @pytest.mark.parametrize("end", [b"", b"  ", b"\n", b"\n\n    \n", b"\n\n    "])
-@pytest.mark.parametrize("newline", [b"\n", b"\r\n"])
+@pytest.mark.parametrize("newline", [b"\n", b"\r\n", b"\r"])
 def test_blank_lines_after_a_block_scalar_do_not_affect_its_saved_text(end: bytes, newline: bytes) -> None:
     """The saved text must still match after a write is lost and the node appends keys."""
     raw = (b"a: |+\n  x\n" + end).replace(b"\n", newline)
@@ -180,7 +182,6 @@ def test_aliases_to_a_changed_key_keep_their_value() -> None:
         b"? a\n: 1\nb: 2\n",
         b"--- {}\n",
         b"b: &b {a: 1}\n<<: *b\n",
-        b"a: 1\rb: 2\r",
         b"a: 1\nb: \xe2\x80\xa8\nc: d\xc2\x85e: f\n",
         b"a: 1 \x85\n".decode("latin-1").encode(),
     ],

@@ -241,15 +241,16 @@ def generate_yaml_document(parent_rng: random.Random) -> str:
         lines += _generate_key_value_lines(rng, column, 3)
     text = "\n".join(lines) + rng.choice(("\n", "\n", "\n", "", "\n\n", "\n...\n", "\n# end", "\n  # end\n"))
     if rng.random() < 0.05:
-        text = text.replace("\n", "\r\n")
+        text = text.replace("\n", rng.choice(("\r\n", "\r")))
     for _ in range(rng.choice((0, 0, 0, 0, 1, 2))):
         text = _corrupt(rng, text)
     return mix_line_ends(rng, text) if rng.random() < 0.1 else text
 
 
 def mix_line_ends(rng: random.Random, text: str) -> str:
-    """End each line with LF or CRLF at random."""
-    return re.sub(r"\r?\n", lambda _: rng.choice(("\n", "\r\n")), text)
+    """End each line with LF, CRLF or CR at random."""
+    # A CR and the LF of an empty line after it would be one line end.
+    return re.sub(r"\r?\n(?=(\n)?)", lambda end: rng.choice(("\n", "\r\n") if end[1] else ("\n", "\r\n", "\r")), text)
 
 
 def _generate_header_lines(rng: _DocumentRandom) -> list[str]:
