@@ -19,7 +19,8 @@ from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.deploy.report import ServiceStoppedError
 from configdb_sync.core.inventory.selection import Names
 from configdb_sync.core.overrides.report.kept_overrides import describe_kept_overrides
-from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
+from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.node_list import get_skip_reason
 from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME
 from configdb_sync.infrastructure.store.runs import RunStore
@@ -28,9 +29,11 @@ from configdb_sync.operations.doctor import bus, master
 from configdb_sync.operations.doctor.results import HealthCheck, build_failed_check, run_check
 from configdb_sync.operations.doctor.settings import redact_setting
 from configdb_sync.operations.doctor.structure import check_structure
+from configdb_sync.operations.doctor.sync_settings import check_new_environment, check_synced_environment
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.services import peers
 from configdb_sync.tenants.lifecycle import describe_deletion_risk
+from configdb_sync.tenants.task import TaskOwners
 
 DISCOVERY_TIMEOUT_SECONDS = 5.0
 
@@ -57,10 +60,6 @@ def run_checks(
         discovery_timeout: How long to wait for the nodes to reply, in seconds.
         services: The systemd services that can be enabled in the settings, by name.
     """
-    try:
-        build_run_options(session.settings, environment_id or 1)
-    except SettingsError as error:
-        yield build_failed_check("settings", error)
     yield run_check("state directory", lambda: master.check_state_directory(session.state))
     database_check = run_check("database", lambda: _check_database(session))
     yield database_check
@@ -69,7 +68,12 @@ def run_checks(
     yield run_check(
         "Keystone", lambda: master.check_keystone(session.settings, session.environ, session.get_default_trust)
     )
-    yield run_check("ConfigDB", lambda: _check_configdb(session, environment_id))
+    configdb_check = run_check("ConfigDB", lambda: _check_configdb(session, environment_id))
+    yield configdb_check
+    try:
+        _check_sync_settings(session, environment_id, can_read=database_check.result == configdb_check.result == "ok")
+    except ConfigDBSyncError as error:
+        yield build_failed_check("settings", error)
     if database_check.result == "ok":
         yield from _check_kept_overrides(session, environment_id)
     nailgun_check = run_check("Nailgun", lambda: _check_nailgun(session, environment_id))
@@ -150,6 +154,30 @@ def _check_configdb(session: Session, environment_id: int | None) -> str:
                 check_structure(client, synced_id, environment_session.settings.levels)
     with session.open_client() as client:
         return master.check_configdb(client, environment_id, is_insecure=session.settings.configdb_insecure)
+
+
+def _check_sync_settings(session: Session, environment_id: int | None, *, can_read: bool) -> None:
+    """Raise an error if the settings fail every sync. ``can_read`` means that the database and ConfigDB work."""
+    options = build_run_options(session.settings, environment_id or 1)
+    if not can_read:
+        return
+    with closing(session.open_registry()) as registry:
+        deleted_ids = FindingStore(registry.database, session.clock).list_deleted()
+        synced_ids = RunStore(registry.database, session.clock).list_synced_environments() - deleted_ids.keys()
+        if environment_id is None and not synced_ids:
+            check_new_environment(options, {})
+        for checked_id in [environment_id] if environment_id else sorted(synced_ids):
+            environment_session = session if environment_id else session.for_environment(checked_id, offline=True)
+            options = build_run_options(environment_session.settings, checked_id)
+            with environment_session.open_client() as client:
+                remote = RemoteEnvironment(client, options, session.clock, TaskOwners(registry, session.clock, ""))
+                remote.load()
+                if remote.exists:
+                    check_synced_environment(client, remote, options)
+                else:
+                    # The plugin's settings in Fuel can add data sources, which the settings file may then refer to.
+                    section, _ = session.master.read_environment(checked_id)
+                    check_new_environment(options, {PLUGIN_NAME: {"metadata": section.metadata}} if section else {})
 
 
 def _check_kept_overrides(session: Session, environment_id: int | None) -> Iterator[HealthCheck]:
