@@ -13,6 +13,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.wording import format_names, format_node_ids
+from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -126,6 +127,7 @@ def status(
             show_note(f"Environment {summary.environment}: {text}.")
     show_notes(_explain_findings(export))
     _explain_missing_status(export)
+    show_notes(_explain_unread_keys(export))
     _explain_undeployed_keys(export)
     if html_file is not None and export.html is not None:
         write_output_file(html_file, export.html, "--html")
@@ -178,6 +180,16 @@ def _explain_findings(export: StatusExport) -> Iterator[str]:
             yield f"Environment {finding.environment}: {finding.text}."
     for group in group_findings(filter(is_erased_override, export.findings)):
         yield f"Environment {group[0].environment}: {format_node_ids(_list_node_ids(group))}: {group[0].text}."
+
+
+def _explain_unread_keys(export: StatusExport) -> Iterator[str]:
+    for environment_id, summary in export.deployments.items():
+        if names := sorted({format_key(entry.key) for keys in summary.unread_keys.values() for entry in keys}):
+            yield (
+                f"Environment {environment_id}: shadowed on {format_node_ids(list(summary.unread_keys))}:"
+                f" {format_names(names)}. Hiera does not read the files of these overrides."
+                f" `configdb-sync override list --env {environment_id}` shows the cause."
+            )
 
 
 def _explain_undeployed_keys(export: StatusExport) -> None:

@@ -251,10 +251,12 @@ def _explain_problem(
 
 
 def _explain_keys(node_id: str, node: TrackedNode) -> Iterator[Reason]:
-    """Yield the reasons for a node's overridden keys that wait for a sync or a deployment."""
+    """Yield the reasons for a node's overridden keys that wait for a sync or a deployment, or that Hiera ignores."""
     if node.check.pending:
         sources = {source for _, source in node.check.pending_sources}
         yield Reason(Status.BUILD, _PHRASES[FindingKind.PENDING], node_id, sources)
+    for entry in node.unread_keys:
+        yield Reason(Status.ACTIVE, _PHRASES[FindingKind.OVERRIDE_WITHOUT_EFFECT], node_id, entry.data_sources)
     synced_keys = (entry for entry in node.synced_keys if entry.digest != NOT_WRITTEN)
     undeployed = ((entry.state, entry.data_sources) for entry in synced_keys if entry.state.is_outstanding)
     for state, data_sources in dict.fromkeys(undeployed):

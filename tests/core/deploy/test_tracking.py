@@ -203,6 +203,11 @@ def test_earlier_transaction_counts_only_for_a_removal_that_its_task_has_made(
     assert sync_key(replace(unwritten_removal, **old_fields), removal._replace(**observed_fields)).since == since
 
 
+def test_key_that_was_deployed_while_hiera_ignored_its_file_waits_again() -> None:
+    entry = sync_key(replace(WAITING, state=DeploymentState.DEPLOYED, is_unread=True), KeyObservation(KEY, "1"))
+    assert (entry.state, entry.since, entry.is_unread) == (DeploymentState.WAITING, 9, False)
+
+
 def test_option_remains_to_be_removed_however_often_its_key_changes() -> None:
     entry = sync_key(replace(WAITING, options=OPTIONS), KeyObservation(KEY, "2"))
     assert sync_key(entry, KeyObservation(KEY, "3")).dropped_options == OPTIONS

@@ -1,5 +1,6 @@
 """An override reaches a file that Hiera reads, or is not reported as synced."""
 
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -122,3 +123,46 @@ def test_new_key_avoids_a_level_that_hiera_1_cannot_resolve(cli: CommandLine, ro
     set_override(cli, "fresh=2", "--new-key")
     sync(cli, root, config)
     assert yaml.safe_load((root / "node-1/etc/hiera/astute.yaml").read_text())["fresh"] == 2
+
+
+def read_states(cli: CommandLine) -> tuple[int, str]:
+    """Return the number of keys that `status` counts as synced, and the details that the APIs and the page show."""
+    (environment,) = cli("status", "--env", 5, "--format", "json").json["environments"]
+    return environment["overridden_keys"]["synced"], environment["status_details"] or ""
+
+
+@pytest.mark.parametrize("is_read_at_first", [True, False])
+@pytest.mark.parametrize(
+    "config",
+    [build_version3("astute"), build_version5({"path": "plugins/x.yaml"}, datadir="data"), "a: ["],
+    ids=["unlisted", "relative-datadir", "invalid"],
+)
+def test_status_agrees_with_the_listing_after_each_sync(
+    cli: CommandLine, root: Path, config: object, is_read_at_first: bool
+) -> None:
+    complete = build_version3("plugins/x", "astute")
+    shutil.copytree(root / "node-1", root / "node-2")
+    (root / "node-2/etc/hiera/astute.yaml").write_text(
+        yaml.safe_dump({**FILES["astute"], "uid": "2", "fqdn": "node-2.x"})
+    )
+    (root / "node-2/etc/hiera.yaml").write_text(yaml.safe_dump(complete))
+    sync(cli, root, complete)
+    set_override(cli, "size=2", "-r", "plugins/x")
+    if is_read_at_first:
+        sync(cli, root, complete)
+        assert read_states(cli)[0] == 2
+
+    for _ in range(2):  # The second sync skips the unchanged nodes.
+        sync(cli, root, config)
+        assert "1 shadowed, 1 synced" in cli("override", "list", "--env", 5).out
+        count, details = read_states(cli)
+        assert count == 1
+        assert "node 1: overrides have no effect" in details
+        assert "node 2: changes are synced" in details
+        assert "shadowed on node 1: size" in cli("status", "--env", 5).err
+
+    sync(cli, root, complete)
+    assert "shadowed" not in cli("override", "list", "--env", 5).out + cli("status", "--env", 5).err
+    count, details = read_states(cli)
+    assert count == 2
+    assert "no effect" not in details

@@ -35,6 +35,9 @@ A deployed key returns to the synced state in these cases:
 - The service option is reset by a task or edited manually.
 - The state database is restored from a backup that is older than Fuel's last deployment.
 
+A key whose files the node's Hiera does not read is **shadowed** instead of synced or deployed, and is not counted. It
+becomes synced when a sync finds that ``hiera.yaml`` has been corrected.
+
 The removal of an override passes through the same states, and is no longer tracked once it is deployed. If the state is
 uncertain, the key is treated as not deployed.
 

@@ -21,6 +21,7 @@ from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.pending import (
     find_pending_sources,
     forecast_expiries,
+    is_unread,
     list_pending_keys,
     locate_pending_keys,
 )
@@ -46,6 +47,7 @@ class KeyObservation(NamedTuple):
         fuel_digest: The digest of the value from Fuel, if the files contained that value both before and after the
             sync.
         is_split: The key's override was replaced by overrides of its leaves, which give the files the same content.
+        is_unread: See ``KeyDeployment.is_unread``.
     """
 
     key: KeyPath
@@ -56,6 +58,7 @@ class KeyObservation(NamedTuple):
     former_options: frozenset[ServiceOption] = frozenset()
     fuel_digest: str | None = None
     is_split: bool = False
+    is_unread: bool = False
 
 
 class NodeObservation(NamedTuple):
@@ -199,6 +202,7 @@ def observe_keys(
                 former_options=list_options(before, key),
                 fuel_digest=fuel_digest,
                 is_split=is_written and not changed_sources and _is_split(rendering, key),
+                is_unread=is_unread(rendering, key),
             )
         )
     return tuple(map(intern_value, observations))

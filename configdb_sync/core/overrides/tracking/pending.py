@@ -117,10 +117,17 @@ def _digest_key(documents: Documents, key: KeyPath, source: str) -> KeyDigest:
     return KeyDigest(key, source, compute_digest(get_value(documents, (source, *key))))
 
 
+def is_unread(rendering: Rendering, key: KeyPath) -> bool:
+    """Return whether a key is overridden only in files that the node's Hiera does not read."""
+    return key in rendering.targets and rendering.data.explain_unread(rendering.targets[key]) is not None
+
+
 def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[KeyDeployment]) -> NodeState:
-    """Return the state of a key on a node: pending, synced or deployed. Shadowing is not taken into account."""
+    """Return the state of a key on a node: pending, synced, deployed or, if Hiera does not read its files, shadowed."""
     if find_pending_sources(rendering, key):
         return _PENDING
+    if is_unread(rendering, key):
+        return NodeState(State.SHADOWED)
     entry = next((entry for entry in deployments if entry.key == key), None)
     if entry is None or entry.digest != rendering.digests.get(key):
         return _SYNCED_STATES[DeploymentState.UNKNOWN]

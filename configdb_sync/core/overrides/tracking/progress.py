@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import msgspec
 
@@ -57,11 +57,13 @@ class DeploymentSummary:
         keys: The tracked keys by node ID, excluding keys that were pending at the last sync or watch cycle.
         progress: The numbers of pending, synced and deployed keys.
         unknown_reason: The reason why the states could not be refreshed, if any.
+        unread_keys: The keys that are in no count, because Hiera does not read their files, by node ID.
     """
 
     keys: Mapping[str, Sequence[KeyDeployment]]
     progress: KeyProgress
     unknown_reason: str | None = None
+    unread_keys: Mapping[str, Sequence[KeyDeployment]] = field(default_factory=dict)
 
     def iter_keys(self) -> Iterator[tuple[str, KeyDeployment]]:
         """Yield a ``(node ID, entry)`` pair for every tracked key."""

@@ -99,6 +99,8 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         awaits_agent_tasks: A rollout has written Neutron options for this key. Certain Fuel tasks will therefore
             restart the Neutron agents the next time that they run.
         data_sources: The data sources in whose files a sync has changed the key. Empty if they are unknown.
+        is_unread: The node's Hiera reads none of the files that contain the override. Whatever its ``state``, such a
+            key is reported as shadowed.
     """
 
     key: KeyPath
@@ -116,6 +118,7 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
     fuel_digest: str | None = None
     awaits_agent_tasks: bool = False
     data_sources: frozenset[str] = frozenset()
+    is_unread: bool = False
 
     @property
     def deployed_digest(self) -> str:
@@ -394,6 +397,16 @@ class TrackedNode(msgspec.Struct, frozen=True):
 
     @property
     def synced_keys(self) -> NodeKeys:
+        """The keys that are known to be in a file that Hiera reads, and the listed removals."""
+        return tuple(entry for entry in self._written_keys if not entry.is_unread)
+
+    @property
+    def unread_keys(self) -> NodeKeys:
+        """The keys that were written only to files that Hiera does not read."""
+        return tuple(entry for entry in self._written_keys if entry.is_unread)
+
+    @property
+    def _written_keys(self) -> NodeKeys:
         """The ``listed_keys``, excluding keys that are pending or whose sync this master did not record."""
         outdated_keys = self.check.pending | self.check.untracked
         keys = () if self.check.is_missing else self.listed_keys

@@ -92,6 +92,7 @@ class DeploymentTracker:
             {node_id: keys for node_id, node in nodes.items() if (keys := node.synced_keys)},
             KeyProgress(counts.pending, counts.synced, None if unknown_reason or counts.unknown else counts.deployed),
             unknown_reason,
+            {node_id: keys for node_id, node in nodes.items() if (keys := node.unread_keys)},
         )
 
     def record_checks(self, checks: Mapping[str, KeyCheck]) -> None:

@@ -106,6 +106,9 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         if old is None or old.digest != observed.digest or is_lost:
             entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
             new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
+        elif old.is_unread != observed.is_unread:
+            # No deployment can have applied the override while Hiera did not read its files.
+            new_keys.append(reset_key(replace(old, is_unread=observed.is_unread), since))
         elif stage is Stage.PRE and since is not None and old.state.is_outstanding:
             # The stage has seen the override in place, so the transaction that runs the stage can deploy it.
             new_keys.append(reset_key(old, min(since, old.since or since)))
@@ -212,6 +215,7 @@ def _build_entry(old: KeyDeployment | None, observed: KeyObservation, *, is_new_
         is_initial=is_initial and bool(observed.options),
         awaits_agent_tasks=old is not None and old.awaits_agent_tasks,
         data_sources=observed.changed_sources.union(() if old is None else old.data_sources),
+        is_unread=observed.is_unread,
     )
     return entry if old is None else _remember_values_in_use(entry, old)
 
