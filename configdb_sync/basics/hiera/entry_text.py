@@ -222,7 +222,7 @@ def _get_quote(event: Any) -> str:
     return (event.style or "") if type(event) is SCALAR else '"'
 
 
-def restore_entry(text: str, saved_text: str, values: Sequence[Json], style: YamlStyle) -> str:
+def restore_entry(text: str, saved_text: str, values: Sequence[Json], anchors: list[str], style: YamlStyle) -> str:
     """Restore the original text of the overridden values in an entry that another program has also edited.
 
     A value is overridden if it differs from its base value. Its text is restored only if the saved text still has that
@@ -231,6 +231,7 @@ def restore_entry(text: str, saved_text: str, values: Sequence[Json], style: Yam
     Args:
         saved_text: The entry's text before the overrides and the other program's edits.
         values: The value of ``text``, the value of ``saved_text``, and the base value. Each may be ``ABSENT``.
+        anchors: The anchors in the current file (``list_anchors``).
     """
     current_value, saved_value, base_value = values
     if text == saved_text or _measure_indent(text) != _measure_indent(saved_text):
@@ -240,16 +241,20 @@ def restore_entry(text: str, saved_text: str, values: Sequence[Json], style: Yam
     except UnsupportedLayoutError:
         return text
     if layout.has_children(MAPPING) and saved.has_children(MAPPING) and all(isinstance(each, dict) for each in values):
-        if saved.event.anchor and not layout.event.anchor:
-            layout = replace(layout, head=saved.head)  # The anchor was moved to an alias.
-        return layout.render(_restore_keys(layout.children, saved.children, values, style))
-    # An alias to an overridden value was written out, although its own value did not change.
-    was_replaced = not is_json_equal(current_value, base_value) or _count_aliases(saved_text) > _count_aliases(text)
+        if saved.event.anchor in anchors and not layout.event.anchor:  # The anchor was moved to an alias.
+            layout = replace(layout, head=f"{layout.label} &{saved.event.anchor}{layout.head[len(layout.label) :]}")
+        return layout.render(_restore_keys(layout.children, saved.children, values, anchors, style))
+    # An override nearby can replace an alias or a block scalar, although its own value does not change.
+    was_replaced = not is_json_equal(current_value, base_value) or _count_fragile(saved_text) > _count_fragile(text)
     return saved_text if was_replaced and is_json_equal(saved_value, base_value) else text
 
 
 def _restore_keys(
-    children: Sequence[_Entry], saved_children: Sequence[_Entry], values: Sequence[Json], style: YamlStyle
+    children: Sequence[_Entry],
+    saved_children: Sequence[_Entry],
+    values: Sequence[Json],
+    anchors: list[str],
+    style: YamlStyle,
 ) -> list[_Entry]:
     current_values, saved_values, base_values = values
     last_children = {child.key: child for child in children}
@@ -270,7 +275,8 @@ def _restore_keys(
         saved_value, base_value = saved_values.get(name, ABSENT), base_values.get(name, ABSENT)
         if child.key in saved_texts and child is last_children[child.key]:
             child_values = current_values.get(name, ABSENT), saved_value, base_value
-            restored.append(replace(child, text=restore_entry(child.text, saved_texts[child.key], child_values, style)))
+            text = restore_entry(child.text, saved_texts[child.key], child_values, anchors, style)
+            restored.append(replace(child, text=text))
         elif child.key in saved_texts or child.key is MERGE or not is_json_equal(saved_value, base_value):
             restored.append(child)
         else:
@@ -280,8 +286,14 @@ def _restore_keys(
     return restored
 
 
-def _count_aliases(text: str) -> int:
-    return sum(type(event) is ALIAS for event in iter_events(text))
+def list_anchors(text: str) -> list[str]:
+    """Return the names of the anchors that a valid YAML text defines or refers to."""
+    return [event.anchor for event in iter_events(text) if getattr(event, "anchor", None)]
+
+
+def _count_fragile(text: str) -> int:
+    """Count the values that depend on other lines. The blank lines after a block scalar can be a part of it."""
+    return sum(type(event) is ALIAS or _get_quote(event) in {"|", ">"} for event in iter_events(text))
 
 
 def move_changed_anchors(old_text: str, new_text: str) -> str:

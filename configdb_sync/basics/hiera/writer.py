@@ -30,7 +30,7 @@ from configdb_sync.basics.common.blocks import cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.basics.hiera.dumper import YamlStyle, check_serializable, dump_block
-from configdb_sync.basics.hiera.entry_text import edit_entry, move_changed_anchors, restore_entry
+from configdb_sync.basics.hiera.entry_text import edit_entry, list_anchors, move_changed_anchors, restore_entry
 from configdb_sync.basics.hiera.errors import build_document_error
 from configdb_sync.basics.hiera.file_text import FileText, UnsupportedLayoutError
 from configdb_sync.basics.hiera.splitter import BOM, decode
@@ -269,13 +269,21 @@ def _restore_edited_keys(
         saved = _parse_or_none(current.reader, original_texts[ENTIRE_FILE].text)
     else:
         saved = _parse_or_none(current.reader, _render_with_restored_keys(file_text, saved_texts))
-    if saved is None or (saved_file := current.reader.parse_file_text(saved.raw)) is None:
+    if saved is None:
         return {}
-    restored_texts = {key: "" for key, text in saved_texts.items() if not text and key not in base_values}
-    for key, saved_text in saved_file.get_texts_by_key().items():
+    saved_file = current.reader.parse_file_text(saved.raw)
+    if saved_file is None or saved_file.key_column != file_text.key_column:
+        # The saved lines do not fit into the regenerated file, but the Ruby types of their values must return.
+        renderer = _KeyRenderer(current.reader, saved.values, saved.get_type_marks())
+        saved_texts = {key: renderer.render(key, file_text.style, file_text.key_column) for key in saved.values}
+    else:
+        saved_texts = saved_file.get_texts_by_key()
+    restored_texts = {key: "" for key in texts if key not in saved.values and key not in base_values}
+    anchors = list_anchors(decode(current.raw)) if b"&" in current.raw else []
+    for key, saved_text in saved_texts.items():
         if texts.get(key, saved_text) != saved_text:
             values = [each.get(key, ABSENT) for each in (current.values, saved.values, base_values)]
-            restored_texts[key] = _restore_block(texts[key], saved_text, values, file_text.style)
+            restored_texts[key] = _restore_block(texts[key], saved_text, values, anchors, file_text.style)
     return restored_texts
 
 

@@ -103,7 +103,7 @@ def test_only_the_changed_values_are_rewritten(ruby: RubyOracle, case: str, newl
 
 
 @with_each_newline
-@pytest.mark.parametrize("case", [case for case in EDITS if case != "key after kept newlines"])
+@pytest.mark.parametrize("case", EDITS)
 def test_edit_of_a_neighbouring_line_outlasts_the_override(case: str, newline: str) -> None:
     rewrite = rewrite_to(build_file(EDITS[case][0], newline), build_file(EDITS[case][1], newline))
     base, edited = (build_file(text, newline, "provider:  'lnx' # by a plugin") for text in EDITS[case])
@@ -143,6 +143,23 @@ def test_anchor_returns_to_a_block_that_was_edited() -> None:
     rewrite = rewrite_to(original, b"a:\n  b: 1\n  c: 1\nd: &x {b: false, c: 1}\ne: *x\n")
     base = original.replace(b"c: 1", b"c: 1 # why")
     rewrite_to(rewrite.raw.replace(b"c: 1\n", b"c: 1 # why\n"), base, rewrite, base)
+
+
+def test_anchor_that_another_program_removed_does_not_return() -> None:
+    rewrite, base = rewrite_to(b"a: &x\n  b: no\n", b"a: &x\n  b: 1\n"), b"a: # mine\n  b: no\n"
+    rewrite_to(b"a: # mine\n  b: 1\n", base, rewrite, base)
+
+
+def test_comment_beside_a_moved_anchor_stays() -> None:
+    rewrite = rewrite_to(b"a: &x\n  b: no\nc: *x\n", b"a:\n  b: 1\nc: &x {b: false}\n")
+    base = b"a: &x # mine\n  b: no\nc: *x\n"
+    rewrite_to(rewrite.raw.replace(b"a:", b"a: # mine"), base, rewrite, base)
+
+
+def test_edited_file_that_was_saved_entirely_gets_its_types_back() -> None:
+    rewrite = rewrite_to(b"{a: {7: x}}", b"---\na: 1\nb: 2\n")
+    base = b'---\na:\n  7: "x"\n# mine\n'
+    rewrite_to(rewrite.raw + b"# mine\n", base, rewrite, base)
 
 
 def test_aliases_that_0_1_4_expanded_return() -> None:

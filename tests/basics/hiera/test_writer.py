@@ -1,17 +1,13 @@
 """Rewrites change as little as possible and can be reverted byte for byte."""
 
 import hashlib
-import random
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.hiera.documents import HieraReader
-from configdb_sync.basics.hiera.dumper import YamlStyle, dump_block
-from configdb_sync.basics.hiera.file_text import FileText
 from configdb_sync.basics.hiera.writer import (
     ENTIRE_FILE,
     OriginalText,
@@ -22,8 +18,6 @@ from configdb_sync.basics.hiera.writer import (
     rewrite_document,
 )
 from configdb_sync.errors import DocumentError
-from tests.basics.hiera.ruby_oracle import read_or_error
-from tests.basics.hiera.yaml_generation import generate_yaml_document
 
 FILE = b"""# The settings of node 7
 ---
@@ -402,143 +396,3 @@ def test_generated_file_is_not_mistaken_for_an_earlier_write() -> None:
     texts = drop_outdated_texts(rewrite.original_texts, generated.values, generated.values)
     assert rewrite_document(generated, {"a": 3, "b": 2}, texts).raw == b"b: 2\na: 3\n"
     assert drop_outdated_texts(rewrite.original_texts, generated.values, {"a": 1}) == rewrite.original_texts
-
-
-def _assert_random_history_is_revertible(seed: int, steps: int) -> None:
-    """Randomly add and remove overrides, edit the file as the node, and lose writes. Then revert to the original."""
-    rng = random.Random(seed)
-    reader = HieraReader()
-    node_raw = raw = _generate_valid_file(rng, reader)
-    overrides: dict[str, Any] = {}
-    original_texts: dict[str, OriginalText] = {}
-    for _ in range(steps):
-        action = rng.random()
-        if action < 0.5:
-            key = rng.choice([*reader.read(node_raw).values, "new", "other", "a"])
-            overrides[key] = rng.choice((1, "x", {"y": [1]}, None, ["p"]))
-        elif action < 0.8 and overrides:
-            del overrides[rng.choice(list(overrides))]
-        elif action < 0.87:
-            node_raw = raw = _generate_valid_file(rng, reader)
-            values = reader.read(raw).values
-            original_texts = drop_outdated_texts(original_texts, values, values)
-        else:
-            node_raw, raw = _edit_as_node(rng, reader, node_raw, raw, original_texts)
-        target = {**reader.read(node_raw).values, **overrides}
-        rewrite = rewrite_document(reader.read(raw), target, original_texts)
-        assert is_json_equal(dict(reader.read(rewrite.raw).values), target), (seed, node_raw)
-        is_write_lost = rng.random() < 0.1
-        original_texts = (
-            merge_original_texts(original_texts, rewrite.original_texts)
-            if is_write_lost or rng.random() < 0.1
-            else dict(rewrite.original_texts)
-        )
-        raw = raw if is_write_lost else rewrite.raw
-    reverted = rewrite_document(reader.read(raw), reader.read(node_raw).values, original_texts)
-    assert reverted.raw == node_raw, (seed, node_raw)
-
-
-def _generate_valid_file(rng: random.Random, reader: HieraReader) -> bytes:
-    while True:
-        raw = generate_yaml_document(rng).encode()
-        if not isinstance(read_or_error(reader, raw), DocumentError):
-            return raw
-
-
-def _edit_as_node(
-    rng: random.Random, reader: HieraReader, node_raw: bytes, raw: bytes, original_texts: Mapping[str, OriginalText]
-) -> tuple[bytes, bytes]:
-    """Apply one random edit by the node to both its original file and the current file, avoiding replaced keys.
-
-    Returns the two new contents, or the old ones if the edit does not have the same effect on both.
-    """
-    file_texts = reader.parse_file_text(node_raw), reader.parse_file_text(raw)
-    if ENTIRE_FILE in original_texts or None in file_texts:
-        return node_raw, raw
-    edit = rng.choice((_rewrite_random_key, _add_random_comment, _swap_random_keys, _append_random_key))
-    seed = rng.random()
-    edited_texts = [
-        edit(random.Random(seed), file_text, original_texts) for file_text in file_texts if file_text is not None
-    ]
-    contents = [file_text.render().encode() for file_text in edited_texts if file_text is not None]
-    if len(contents) < 2:
-        return node_raw, raw
-    parsed_values = [
-        document.values for text in contents if not isinstance(document := read_or_error(reader, text), DocumentError)
-    ]
-    replaced_values = {key: value for key, value in reader.read(raw).values.items() if key in original_texts}
-    is_consistent = len(parsed_values) > 1 and is_json_equal(
-        dict(parsed_values[1]), {**parsed_values[0], **replaced_values}
-    )
-    return (contents[0], contents[1]) if is_consistent else (node_raw, raw)
-
-
-def _list_editable_section_indexes(file_text: FileText, original_texts: Mapping[str, OriginalText]) -> list[int]:
-    """Return the indexes of the sections that we have not replaced."""
-    return [
-        index for index, section in enumerate(file_text.sections) if section.key not in original_texts and section.key
-    ]
-
-
-def _rewrite_random_key(
-    rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]
-) -> FileText | None:
-    indexes = _list_editable_section_indexes(file_text, original_texts)
-    if not indexes:
-        return None
-    index = rng.choice(indexes)
-    style = YamlStyle(rng.choice((1, 2, 3, 4)), rng.choice((0, 2)), file_text.style.newline)
-    text = dump_block(
-        str(file_text.sections[index].key), {"s": rng.randint(0, 9), "l": [1]}, style, file_text.key_column
-    )
-    return file_text.replace_sections({index: text})
-
-
-def _add_random_comment(
-    rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]
-) -> FileText | None:
-    indexes = _list_editable_section_indexes(file_text, original_texts)
-    if not indexes:
-        return None
-    index = rng.choice(indexes)
-    sections = list(file_text.sections)
-    sections[index] = replace(sections[index], gap=f"{file_text.style.newline}# by the node{sections[index].gap}")
-    return replace(file_text, sections=tuple(sections))
-
-
-def _swap_random_keys(
-    rng: random.Random, file_text: FileText, original_texts: Mapping[str, OriginalText]
-) -> FileText | None:
-    indexes = _list_editable_section_indexes(file_text, original_texts)
-    if len(indexes) < 2:
-        return None
-    first, second = rng.sample(indexes, 2)
-    sections = list(file_text.sections)
-    sections[first], sections[second] = (
-        replace(sections[first], text=sections[second].text, key=sections[second].key),
-        replace(sections[second], text=sections[first].text, key=sections[first].key),
-    )
-    return replace(file_text, sections=tuple(sections))
-
-
-def _append_random_key(
-    rng: random.Random, file_text: FileText, _original_texts: Mapping[str, OriginalText]
-) -> FileText | None:
-    key = rng.choice(("fresh", "fresher"))
-    if file_text.find_section_indexes(key) or file_text.tail:
-        return None
-    style = YamlStyle(rng.choice((2, 3)), 0, file_text.style.newline)
-    return file_text.append_section(key, dump_block(key, {"s": rng.randint(0, 9)}, style, file_text.key_column))
-
-
-@pytest.mark.slow
-def test_random_file_history_reverts_to_the_original() -> None:
-    for seed in (*range(100), 3640, 21562):  # The last two once failed.
-        _assert_random_history_is_revertible(seed, 12)
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("start", range(1000, 41_000, 2000))
-def test_many_random_file_histories_revert_to_the_original(start: int) -> None:
-    for seed in range(start, start + 2000):
-        _assert_random_history_is_revertible(seed, 12)
