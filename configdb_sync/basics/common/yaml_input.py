@@ -6,6 +6,7 @@ constructors quote their input.
 """
 
 import re
+import unicodedata
 from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -27,6 +28,10 @@ _UNAMBIGUOUS_NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?(e[+-][0-9]+)?|[+
 _NUMBER_TAGS = frozenset({"tag:yaml.org,2002:int", "tag:yaml.org,2002:float"})
 _NULL_TAG = "tag:yaml.org,2002:null"
 _BLANK_HINT = "put a value that starts with # in quotes; otherwise write the value, or null if you mean null"
+_FALSE_SPACE = r"[\xa0\xad\u1680\u180e\u2000-\u200f\u202f\u205f\u2060\u3000\ufeff]"
+"""Matches a *false space*: a character that looks like a space or like nothing, but is ordinary text to YAML."""
+_MISPLACED_SPACE = re.compile(rf"(?<![^\s:,\[{{-]){_FALSE_SPACE}|{_FALSE_SPACE}(?![^\s#])")
+"""Matches a false space after YAML's punctuation, or at either end of a word. It is harmless in ``10 GB``."""
 _MERGE_TAG = "tag:yaml.org,2002:merge"
 _SPECIAL_KEY_TAGS = frozenset({_MERGE_TAG, "tag:yaml.org,2002:value"})  # `<<` and `=`
 _MAX_NESTING = MAX_DEPTH + 10  # An overrides file adds a few levels around each value.
@@ -89,13 +94,36 @@ def convert_yaml_error(error: yaml.YAMLError, text: str) -> InvalidYamlError:
         reason = "the value does not match its YAML tag, or is not allowed here"
     if mark is None:
         return InvalidYamlError(reason)
-    # Both characters look like a space. The parser notices a no-break space only on a later line.
+    # Tabs and false spaces are hard to see. The parser may notice a false space only on a later line.
     if text.startswith("\t", mark.index):
         return InvalidYamlError(reason, Position.from_mark(mark, text), "indent with spaces instead of tabs")
-    if (index := text.rfind(":\xa0", 0, mark.index)) >= 0:
-        hint = f"replace the no-break space after the colon at {Position(1, 1).advance(text, 0, index)} with a space"
-        return InvalidYamlError(reason, Position.from_mark(mark, text), f"{hint}, or else {QUOTING_HINT}")
+    if spaces := list(_MISPLACED_SPACE.finditer(text, 0, mark.index + 1)):
+        name, position = _describe_space(spaces[-1])
+        hint = f"replace the {name} at {position} with an ordinary space, or else {QUOTING_HINT}"
+        return InvalidYamlError(reason, Position.from_mark(mark, text), hint)
     return InvalidYamlError(reason, Position.from_mark(mark, text))
+
+
+def _describe_space(space: re.Match[str]) -> tuple[str, Position]:
+    name = f"{unicodedata.name(space[0]).lower()} (U+{ord(space[0]):04X})"
+    return name, Position(1, 1).advance(space.string, 0, space.start())
+
+
+def check_spaces(source: str) -> None:
+    """Raise ``InvalidYamlError`` if YAML would read what looks like a space as a part of an unquoted key or value.
+
+    Text that is copied from a web page often has such characters. They turn ``value: 1`` into a single string.
+    """
+    text = decode_yaml(source)
+    if text.isascii():
+        return
+    with _open_loader(text, _Loader):
+        for event in yaml.parse(text, Loader=yaml.CSafeLoader):
+            is_plain = isinstance(event, yaml.ScalarEvent) and not event.style
+            if is_plain and (space := _MISPLACED_SPACE.search(text, event.start_mark.index, event.end_mark.index)):
+                name, position = _describe_space(space)
+                hint = "replace it with an ordinary space, or put the text in quotes if the character belongs to it"
+                raise InvalidYamlError(f"YAML does not read this {name} as a space", position, hint)
 
 
 def decode_utf8(raw: bytes) -> str:
@@ -134,8 +162,10 @@ def load_yaml(source: str | bytes, *, unique_keys: bool = True) -> Any:
 def load_spelling(text: str) -> Any:
     """Parse YAML that ``load_yaml`` accepts, but keep all scalars, such as ``1.10`` and ``no``, as strings.
 
-    Raises ``InvalidYamlError`` for a null that is not spelled out, which is usually a forgotten value.
+    Raises ``InvalidYamlError`` for a null that is not spelled out, which is usually a forgotten value, and as
+    ``check_spaces`` does.
     """
+    check_spaces(text)
     with _open_loader(text, _SpellingLoader) as loader:
         if (spelling := loader.get_single_data()) is None:
             raise InvalidYamlError("the value is blank", Position(1, 1), _BLANK_HINT)

@@ -135,8 +135,8 @@ class _NoAliasDumper(yaml.SafeDumper):
     """Writes a repeated value in full each time, without anchors."""
 
     def represent_scalar(self, tag: str, value: str, style: str | None = None) -> yaml.ScalarNode:
-        """Escape U+0085, which would otherwise be read back as a space."""
-        return super().represent_scalar(tag, value, '"' if "\x85" in value else style)
+        """Quote invisible characters. Otherwise, U+0085 is read back as a space, and a no-break space is rejected."""
+        return super().represent_scalar(tag, value, style if value.replace("\n", "").isprintable() else '"')
 
     def ignore_aliases(self, data: object) -> bool:
         """Never emit an alias."""

@@ -1,11 +1,12 @@
 """``override apply`` takes the files of Fuel's ``openstack-config``."""
 
+import re
 from textwrap import indent
 
 import pytest
 
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.core.overrides.parse.file import parse_file
+from configdb_sync.core.overrides.parse.file import format_file, parse_file
 from configdb_sync.core.overrides.parse.file_apply import check_overrides_file
 from configdb_sync.errors import SettingsError
 from tests.support.cloud import Cloud
@@ -16,7 +17,6 @@ nova_config:
   x/b: {value: 0770}
   x/c: {value: 1, ensure: absent}
   x/d.e: {value: hunter, secret: true}
-  x/f: 1
 service:
   nova-compute: {ensure: running}
 1: 2
@@ -28,7 +28,7 @@ def test_each_option_is_an_entry_and_the_rest_is_named(text: str) -> None:
     file = parse_file(text)
     values = {format_key(entry.key).removeprefix("nova.conf:x/"): entry.value for entry in file.content.overrides}
     assert values == {"a": 1, "b": "0770", "c.ensure": "absent", "d.e": "hunter", "d.e.secret": True}
-    assert [key[-1] for key in file.left_out] == ["notify", "x/f", "nova-compute", "1"]
+    assert [key[-1] for key in file.left_out] == ["notify", "nova-compute", "1"]
 
 
 @pytest.mark.parametrize(
@@ -38,6 +38,47 @@ def test_each_option_is_an_entry_and_the_rest_is_named(text: str) -> None:
 def test_file_without_a_usable_option_is_refused(text: str) -> None:
     with pytest.raises(SettingsError):
         check_overrides_file(parse_file(text))
+
+
+@pytest.mark.parametrize("parameters", ["hunter", "value:hunter", "vaule: hunter", "val\u200bue: 1", "secret: true"])
+def test_option_without_a_value_is_refused(parameters: str) -> None:
+    text = "nova_config:\n  x/a:\n    value: 1\n  x/b:\n    {}\n"
+    with pytest.raises(SettingsError, match="x/b has no value") as caught:
+        parse_file(text.format(parameters))
+    assert "hunter" not in str(caught.value)
+    assert [entry.value for entry in parse_file(text.format("value: 2")).content.overrides] == [1, 2]
+
+
+CLEAN_FILES = [
+    "configuration:\n  nova_config:\n    x/a:\n      value: 1 # why\n    x/b: { value: 'b', secret: true }\n"
+    "    x/c:\n      ensure: absent\n",
+    'version: 2\nname: site\noverrides:\n- key: a\n  all: true\n\n  value:\n  - "x"\n  - k: [1, b] # why\n',
+]
+
+
+@pytest.mark.parametrize("space", "\xa0\u2003\u2009\u200b\u202f\u3000\ufeff", ids=ascii)
+@pytest.mark.parametrize("text", CLEAN_FILES, ids=["openstack-config", "overrides"])
+def test_false_space_gives_the_clean_result_or_is_named(text: str, space: str) -> None:
+    """Put the character in place of each space, and before and after each colon, space and line end."""
+    places = [match.span() for match in re.finditer(r" |(?=[:\s])|(?<=[:\s])", text)]
+    for start, end in places:
+        try:
+            content = parse_file(text[:start] + space + text[end:]).content
+        except SettingsError as error:
+            message = f"{error} {error.hint}"
+        else:
+            assert content == parse_file(text).content, text[:start]
+            continue
+        line = text.count("\n", 0, start) + 1
+        assert f"U+{ord(space):04X}" in message, text[:start]
+        assert f"line {line}, column {start - text.rfind('\n', 0, start)}" in message, text[:start]
+
+
+@pytest.mark.parametrize("value", ["10\xa0GB", "'a:\xa0b'", "'a\u200b'", '"\u3000"'], ids=ascii)
+def test_false_space_that_belongs_to_a_value_survives_an_export(value: str) -> None:
+    content = parse_file(f"nova_config:\n  x/a:\n    value: {value} #\xa0why\n").content
+    assert content.overrides[0].value == value.strip("'\"")
+    assert parse_file(format_file(content)).content == content
 
 
 @pytest.mark.slow

@@ -10,9 +10,10 @@ from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
-from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.options.service_options import PRESENT, is_file_option, parse_option, restore_spelling
+from configdb_sync.errors import SettingsError
 
 
 class OpenStackConfig(NamedTuple):
@@ -35,7 +36,10 @@ def is_openstack_config(document: Json) -> bool:
 
 
 def parse_openstack_config(document: dict[str, Json], spelling: Json) -> OpenStackConfig:
-    """Split a file into options and other entries. ``spelling`` is the document with its scalars as written."""
+    """Split a file into options and other entries. ``spelling`` is the document with its scalars as written.
+
+    Raises ``SettingsError`` for an option without a value.
+    """
     if CONFIGURATION_KEY not in document:
         document, spelling = {CONFIGURATION_KEY: document}, {CONFIGURATION_KEY: spelling}
     config = OpenStackConfig({}, [(str(name),) for name in document if name != CONFIGURATION_KEY])
@@ -60,9 +64,14 @@ def list_superseded_keys(key: KeyPath) -> list[KeyPath]:
 def _add_resource(config: OpenStackConfig, key: KeyPath, parameters: dict[str, Json]) -> None:
     main_parameter = "value" if parameters.get("ensure", PRESENT) == PRESENT else "ensure"
     option = parse_option((*key, main_parameter))
-    if option is None or not is_file_option(option) or main_parameter not in parameters:
+    if option is None or not is_file_option(option):
         config.left_out.append(key)
         return
+    if main_parameter not in parameters:
+        raise SettingsError(
+            f"the option {format_key((*key, main_parameter))} has no value",
+            hint="write 'value: VALUE' below its name, with a space after the colon, or 'ensure: absent' to remove it",
+        )
     for name, value in parameters.items():
         if name in {main_parameter, "secret"}:
             config.values[*key, name] = value

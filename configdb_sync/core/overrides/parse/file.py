@@ -18,7 +18,7 @@ from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.common.suggestions import suggest_names
-from configdb_sync.basics.common.yaml_input import InvalidYamlError, load_spelling, load_yaml
+from configdb_sync.basics.common.yaml_input import InvalidYamlError, check_spaces, load_spelling, load_yaml
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.configdb.client import typed
@@ -159,6 +159,7 @@ def parse_file(text: str, path: Path | None = None) -> OverridesFile:
     """Parse an overrides or openstack-config file. Raises ``InvalidFileError``, which never shows a rule's value."""
     with add_location_to_errors(path):
         try:
+            check_spaces(text)
             document = load_yaml(text)
             if document is None:
                 raise InvalidFileError("the overrides file is empty")
