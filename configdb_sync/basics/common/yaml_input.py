@@ -120,7 +120,8 @@ def check_spaces(source: str) -> None:
     with _open_loader(text, _Loader):
         for event in yaml.parse(text, Loader=yaml.CSafeLoader):
             is_plain = isinstance(event, yaml.ScalarEvent) and not event.style
-            if is_plain and (space := _MISPLACED_SPACE.search(text, event.start_mark.index, event.end_mark.index)):
+            start, end = event.start_mark, event.end_mark
+            if is_plain and start and end and (space := _MISPLACED_SPACE.search(text, start.index, end.index)):
                 name, position = _describe_space(space)
                 hint = "replace it with an ordinary space, or put the text in quotes if the character belongs to it"
                 raise InvalidYamlError(f"YAML does not read this {name} as a space", position, hint)
