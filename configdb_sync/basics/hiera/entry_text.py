@@ -222,7 +222,7 @@ def _get_quote(event: Any) -> str:
     return (event.style or "") if type(event) is SCALAR else '"'
 
 
-def restore_entry(text: str, saved_text: str, values: Sequence[Json], anchors: list[str], style: YamlStyle) -> str:
+def restore_entry(text: str, saved_text: str, values: Sequence[Json], aliases: list[str], style: YamlStyle) -> str:
     """Restore the original text of the overridden values in an entry that another program has also edited.
 
     A value is overridden if it differs from its base value. Its text is restored only if the saved text still has that
@@ -231,7 +231,7 @@ def restore_entry(text: str, saved_text: str, values: Sequence[Json], anchors: l
     Args:
         saved_text: The entry's text before the overrides and the other program's edits.
         values: The value of ``text``, the value of ``saved_text``, and the base value. Each may be ``ABSENT``.
-        anchors: The anchors in the current file (``list_anchors``).
+        aliases: The aliases in the file before the overrides (``list_aliases``).
     """
     current_value, saved_value, base_value = values
     if text == saved_text or _measure_indent(text) != _measure_indent(saved_text):
@@ -241,9 +241,9 @@ def restore_entry(text: str, saved_text: str, values: Sequence[Json], anchors: l
     except UnsupportedLayoutError:
         return text
     if layout.has_children(MAPPING) and saved.has_children(MAPPING) and all(isinstance(each, dict) for each in values):
-        if saved.event.anchor in anchors and not layout.event.anchor:  # The anchor was moved to an alias.
+        if saved.event.anchor in aliases and not layout.event.anchor:  # The anchor was moved to an alias.
             layout = replace(layout, head=f"{layout.label} &{saved.event.anchor}{layout.head[len(layout.label) :]}")
-        return layout.render(_restore_keys(layout.children, saved.children, values, anchors, style))
+        return layout.render(_restore_keys(layout.children, saved.children, values, aliases, style))
     # An override nearby can replace an alias or a block scalar, although its own value does not change.
     was_replaced = not is_json_equal(current_value, base_value) or _count_fragile(saved_text) > _count_fragile(text)
     return saved_text if was_replaced and is_json_equal(saved_value, base_value) else text
@@ -253,7 +253,7 @@ def _restore_keys(
     children: Sequence[_Entry],
     saved_children: Sequence[_Entry],
     values: Sequence[Json],
-    anchors: list[str],
+    aliases: list[str],
     style: YamlStyle,
 ) -> list[_Entry]:
     current_values, saved_values, base_values = values
@@ -275,7 +275,7 @@ def _restore_keys(
         saved_value, base_value = saved_values.get(name, ABSENT), base_values.get(name, ABSENT)
         if child.key in saved_texts and child is last_children[child.key]:
             child_values = current_values.get(name, ABSENT), saved_value, base_value
-            text = restore_entry(child.text, saved_texts[child.key], child_values, anchors, style)
+            text = restore_entry(child.text, saved_texts[child.key], child_values, aliases, style)
             restored.append(replace(child, text=text))
         elif child.key in saved_texts or child.key is MERGE or not is_json_equal(saved_value, base_value):
             restored.append(child)
@@ -286,9 +286,9 @@ def _restore_keys(
     return restored
 
 
-def list_anchors(text: str) -> list[str]:
-    """Return the names of the anchors that a valid YAML text defines or refers to."""
-    return [event.anchor for event in iter_events(text) if getattr(event, "anchor", None)]
+def list_aliases(text: str) -> list[str]:
+    """Return the names that the aliases in a valid YAML text refer to."""
+    return [event.anchor for event in iter_events(text) if type(event) is ALIAS] if "*" in text else []
 
 
 def _count_fragile(text: str) -> int:

@@ -30,7 +30,7 @@ from configdb_sync.basics.common.blocks import cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.basics.hiera.dumper import YamlStyle, check_serializable, dump_block
-from configdb_sync.basics.hiera.entry_text import edit_entry, list_anchors, move_changed_anchors, restore_entry
+from configdb_sync.basics.hiera.entry_text import edit_entry, list_aliases, move_changed_anchors, restore_entry
 from configdb_sync.basics.hiera.errors import build_document_error
 from configdb_sync.basics.hiera.file_text import FileText, UnsupportedLayoutError
 from configdb_sync.basics.hiera.splitter import BOM, decode
@@ -204,7 +204,8 @@ def _restore_original(
     """Return the document as the node wrote it, by reverting the replacements that are still in the file."""
     if ENTIRE_FILE in original_texts and original_texts[ENTIRE_FILE].is_replaced_by(current.raw.decode("utf-8")):
         document = _parse_or_none(reader, original_texts[ENTIRE_FILE].text)
-        if document is not None:
+        # After an unconfirmed write, there may also be texts by key, which include a later edit of the base values.
+        if document is not None and (len(original_texts) == 1 or base_values in (None, document.values)):
             return document
     if file_text is None:
         return current
@@ -272,18 +273,17 @@ def _restore_edited_keys(
     if saved is None:
         return {}
     saved_file = current.reader.parse_file_text(saved.raw)
-    if saved_file is None or saved_file.key_column != file_text.key_column:
-        # The saved lines do not fit into the regenerated file, but the Ruby types of their values must return.
-        renderer = _KeyRenderer(current.reader, saved.values, saved.get_type_marks())
-        saved_texts = {key: renderer.render(key, file_text.style, file_text.key_column) for key in saved.values}
-    else:
-        saved_texts = saved_file.get_texts_by_key()
+    is_aligned = saved_file is not None and saved_file.key_column == file_text.key_column
+    saved_texts = saved_file.get_texts_by_key() if saved_file and is_aligned else {}
+    # A value may have no saved lines that fit into the current file, but its Ruby types must return.
+    renderer = _KeyRenderer(current.reader, saved.values, saved.get_type_marks())
     restored_texts = {key: "" for key in texts if key not in saved.values and key not in base_values}
-    anchors = list_anchors(decode(current.raw)) if b"&" in current.raw else []
-    for key, saved_text in saved_texts.items():
-        if texts.get(key, saved_text) != saved_text:
+    aliases = list_aliases(decode(saved.raw))
+    for key in texts.keys() & saved.values:
+        saved_text = saved_texts.get(key) or renderer.render(key, file_text.style, file_text.key_column)
+        if texts[key] != saved_text:
             values = [each.get(key, ABSENT) for each in (current.values, saved.values, base_values)]
-            restored_texts[key] = _restore_block(texts[key], saved_text, values, anchors, file_text.style)
+            restored_texts[key] = _restore_block(texts[key], saved_text, values, aliases, file_text.style)
     return restored_texts
 
 

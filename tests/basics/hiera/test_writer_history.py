@@ -57,10 +57,10 @@ class History:
         for key, value in overrides.items():
             old = target.get(key)
             target[key] = old | value if isinstance(old, dict) and isinstance(value, dict) else value
-        texts, base_values = self.original_texts, self.base.values
+        base_values = self.base.values if self.is_marked else None
         if not self.is_marked:
-            texts, base_values = drop_outdated_texts(texts, self.current.values, base_values), None
-        rewrite = rewrite_document(self.current, target, texts, base_values=base_values)
+            self.original_texts = drop_outdated_texts(self.original_texts, self.current.values, self.base.values)
+        rewrite = rewrite_document(self.current, target, self.original_texts, base_values=base_values)
         assert is_json_equal(dict(READER.read(rewrite.raw).values), target)
         return rewrite
 
@@ -188,7 +188,7 @@ def check_history(seed: int) -> None:
 
 @pytest.mark.slow
 def test_random_file_history_reverts_to_the_nodes_file() -> None:
-    for seed in (*range(150), 808, 1121, 1600):  # The last three once failed.
+    for seed in (*range(150), 808, 1121, 1600, 4993, 6642, 10670, 10708):  # The listed seeds once failed.
         check_history(seed)
 
 

@@ -47,13 +47,11 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
         DocumentError: Hiera's Ruby YAML parser would be unable to read the new data.
     """
     source, action = decision.source, decision.file_action
-    rewrite = _render_file(decision, inherited_marks)
-    old_digest: str | None = None
-    old_texts: dict[str, OriginalText] = {}
-    if source.file is not None:
-        old_digest = source.file.sha256
-        if source.record is not None:
-            old_texts = dict(source.record.original_texts)
+    old_digest = None if source.file is None else source.file.sha256
+    old_texts = {} if source.file is None or source.record is None else dict(source.record.original_texts)
+    if action is FileAction.REPLACE and source.document is not None and source.document.marker is None:
+        old_texts = drop_outdated_texts(old_texts, source.file_values, decision.node_values.values_in_file)
+    rewrite = _render_file(decision, old_texts, inherited_marks)
 
     if action is FileAction.NONE:
         content, new_digest, new_texts = None, old_digest, old_texts
@@ -121,20 +119,19 @@ def _find_base_block(decision: Decision, key: str) -> tuple[Json, Json] | None:
     return base_values[key], _collect_type_marks(decision, [key]).get(key)
 
 
-def _render_file(decision: Decision, inherited_marks: Mapping[str, Json]) -> Rewrite | None:
+def _render_file(
+    decision: Decision, original_texts: Mapping[str, OriginalText], inherited_marks: Mapping[str, Json]
+) -> Rewrite | None:
     """Return the file's new content, or None if the file is unchanged or removed."""
-    source, document = decision.source, decision.source.document
+    document = decision.source.document
     if decision.file_action is FileAction.CREATE:
         rewrite = Rewrite(render_new_file(decision.target, inherited_marks), {})
     elif decision.file_action is FileAction.REPLACE and document is not None:
-        original_texts = {} if source.record is None else source.record.original_texts
         base_values = None
         if document.marker is not None:
             # The marker shows that the file was at most edited since the last write, and not generated again.
             base_values = decision.node_values.values_in_file
             document = document.reader.read(replace_marker(document.raw, None))
-        else:
-            original_texts = drop_outdated_texts(original_texts, document.values, decision.node_values.values_in_file)
         rewrite = rewrite_document(document, decision.target, original_texts, inherited_marks, base_values)
     else:
         return None
