@@ -128,7 +128,11 @@ class TestMappingFromOneLeaf:
         warnings = fuel.env.overrides.unset("limits", role="compute").warnings
         assert [warning.kind for warning in warnings] == ["partial-mapping"]
 
-    def test_gets_a_warning_without_manifests(self, fuel: FuelCloud) -> None:
+    def test_needs_consent_without_manifests(self, fuel: FuelCloud) -> None:
         del fuel.cloud.settings["manifests"]
+        fuel.env.overrides.set("limits", {"GET": 1, "POST": 1}, node=1, new_key=True)
+        with pytest.raises(SettingsError, match=r"on node 2.*select only the nodes that have limits"):
+            fuel.env.overrides.set("limits.POST", 5, all_nodes=True)
+        assert not fuel.env.overrides.set("limits.POST", 5, node=1).warnings
         warnings = fuel.env.overrides.set("limits.POST", 5, all_nodes=True, new_key=True).warnings
         assert [warning.kind for warning in warnings] == ["partial-mapping"]

@@ -136,10 +136,10 @@ def validate_and_convert_value(
 
     Three checks run in order:
 
-    1. The rule must be applicable to at least one node. On the other nodes it is reported as blocked. In addition, a
-       rule for ``a.b`` must not create the mapping ``a`` on a node whose manifests rely on a default for ``a``, because
-       the default's other keys would be lost.
+    1. The rule must be applicable to at least one node. On the other nodes it is reported as blocked.
     2. The key must exist, because a misspelled key would be deployed without any effect. ``new_key`` skips this check.
+       In addition, a rule for ``a.b`` must not create the mapping ``a`` on a node whose manifests rely on a default for
+       ``a``, because the default's other keys would be lost.
     3. The value must be convertible to the type of the value that Hiera now reads, and must not erase a secret.
        ``change_type`` skips this check.
 
@@ -166,7 +166,6 @@ def validate_and_convert_value(
     """
     rule = proposal.rule
     replaced_values = list(starmap(partial(_read_leaves, interpolate), _try_rule_on_nodes(rule, nodes, rules, now)))
-    _check_mapping_is_whole(rule, nodes, rules, now, reader_map)
 
     roles = {role for data in nodes for role in data.node.roles}
     if nodes and not replaced_values and not proposal.new_key:
@@ -174,6 +173,7 @@ def validate_and_convert_value(
             _check_new_key(rule, roles, read_samples(), reader_map)
         except UnknownKeyError as error:
             raise _mention_unread_gap(error, nodes, rule.key[0]) from None
+    _check_mapping_is_whole(proposal, nodes, rules, now, reader_map)
 
     if proposal.change_type:
         return rule
@@ -243,16 +243,21 @@ def _add_missing_keys(new_value: Json, upper: JsonOrAbsent, lower: JsonOrAbsent)
 
 
 def _check_mapping_is_whole(
-    rule: Rule, nodes: Iterable[NodeData], rules: Iterable[Rule], now: datetime, reader_map: ReaderMap | None
+    proposal: Proposal, nodes: Iterable[NodeData], rules: Iterable[Rule], now: datetime, reader_map: ReaderMap | None
 ) -> None:
-    """Raise ``InvalidRuleError`` if a rule creates an incomplete mapping that a task may use instead of its default."""
+    """Raise ``InvalidRuleError`` if a rule creates an incomplete mapping that a task may use instead of its default.
+
+    Without the manifests, only the user can know that no task does.
+    """
+    rule = proposal.rule
     related_rules = [other for other in rules if other.key == rule.key[:1]]
     for data in nodes:
-        if tasks := find_fragment_readers(data, rule, select_active_rules(related_rules, data.node, now), reader_map):
-            raise InvalidRuleError(
-                f"on node {data.node.id}, {describe_fragment(rule.key, tasks)}",
-                hint=f"give the whole mapping, as in {format_key(rule.key[:1])}='{{{rule.key[1]}: ..., ...}}'",
-            )
+        tasks = find_fragment_readers(data, rule, select_active_rules(related_rules, data.node, now), reader_map)
+        if tasks or (tasks is None and not proposal.new_key):
+            hint = f"give the whole mapping, as in {format_key(rule.key[:1])}='{{{rule.key[1]}: ..., ...}}'"
+            if not tasks:
+                hint = f"select only the nodes that have {format_key(rule.key[:1])}, {hint}, or use `new_key`"
+            raise InvalidRuleError(f"on node {data.node.id}, {describe_fragment(rule.key, tasks)}", hint=hint)
 
 
 def _mention_unread_gap(error: UnknownKeyError, nodes: Iterable[NodeData], top_key: str) -> UnknownKeyError:
