@@ -10,7 +10,7 @@ from configdb_sync.api.wiring.option_inspection import change_overrides
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json
-from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, CONFIGURATION_KEY, LevelPath
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.basics.hiera.block_parser import MAX_JSON_BYTES
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import changes, edits
@@ -212,11 +212,8 @@ class Config:
                 change_type=change_type,
             )
 
-        has_options = any(key is None or parse_key(key)[0] == CONFIGURATION_KEY for key, _ in pairs)
         with _add_new_node_hint():
-            return change_overrides(
-                self.session, self.environment_id, self.source, change, dry_run=dry_run, check_options=has_options
-            )
+            return change_overrides(self.session, self.environment_id, self.source, change, dry_run=dry_run)
 
     def remove_override(
         self,
@@ -339,7 +336,15 @@ def _write_assignments(
             content, spelling = (value.parse(), value.spelling) if isinstance(value, YamlText) else (value, None)
             check_value((source,), content, max_bytes=MAX_JSON_BYTES)
             return raw_edits.replace_documents(
-                documents, level_paths, source, kind, content, spelling=spelling, change_type=change_type, reason=reason
+                documents,
+                level_paths,
+                source,
+                kind,
+                content,
+                spelling=spelling,
+                new_key=new_key,
+                change_type=change_type,
+                reason=reason,
             )
         path = parse_key(key)
         assignments.append(raw_edits.Assignment(path, *unwrap_value(path, value)))

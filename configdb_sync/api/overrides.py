@@ -13,7 +13,6 @@ from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
-from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.times import parse_future_time
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.inventory.selection import Names, parse_names
@@ -159,10 +158,7 @@ class Overrides:
             )
             return editor.change(request)
 
-        has_options = any(parse_key(key)[0] == CONFIGURATION_KEY for key, _ in assignments)
-        return change_overrides(
-            self.session, self.environment_id, self.source, change, dry_run=dry_run, check_options=has_options
-        )
+        return change_overrides(self.session, self.environment_id, self.source, change, dry_run=dry_run)
 
     def unset(
         self,

@@ -10,7 +10,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.api.wiring.override_access import lock_for_writing, open_editor, open_view, start_finishing_changes
+from configdb_sync.api.wiring.option_inspection import change_overrides
+from configdb_sync.api.wiring.override_access import lock_for_writing, open_view, start_finishing_changes
 from configdb_sync.api.wiring.queries import open_stored_nodes
 from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.session import Session
@@ -35,19 +36,16 @@ from configdb_sync.core.overrides.report.results import ApplyResult, OverrideSta
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.overrides.validate.ownership import Ownership
-from configdb_sync.core.overrides.validate.validated_changes import check_and_change
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.node_values import NodeValuesPage
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern
 from configdb_sync.errors import UnknownNameError
-from configdb_sync.fuel.nodes.option_facts import build_failed_inspection
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.status.parameters import LookupQuery
 
 _MAX_LOCK_WAIT_SECONDS = 5.0
-_UNCHECKED_OPTION_REASON = "a request does not contact the nodes, so `configdb-sync deploy` checks them"
 _MAX_MATCHES = 100_000
 """The maximum number of matches in one search, which limits memory use. A key counts once per node."""
 
@@ -229,8 +227,8 @@ class ServiceApi:
     ) -> ApplyResult:
         """Make the rules that ``file`` manages equal to its entries, as ``override apply --prune`` does.
 
-        Unlike the command, this method does not contact the nodes, and does not replace a damaged rules document. It
-        also requires ``force`` for an equal rule of another owner.
+        Unlike the command, this method queries the nodes only about a changed service option, and does not replace a
+        damaged rules document. It also requires ``force`` for an equal rule of another owner.
 
         Args:
             author, run: The HTTP caller and the request ID, for the history.
@@ -246,13 +244,8 @@ class ServiceApi:
             prune=True, reason=reason, ownership=Ownership.TAKE if force else Ownership.REFUSE, check=check
         )
 
-        def change(*, dry_run: bool) -> ApplyResult:
-            with open_editor(session, environment_id, dry_run=dry_run, with_readers=True) as editor:
-                return apply_overrides_file(editor, file, options)
-
-        skip_inspection = partial(build_failed_inspection, problem=_UNCHECKED_OPTION_REASON)
-        cache_file = session.state.get_option_cache_file(environment_id)
-        return check_and_change(change, skip_inspection, cache_file, can_inspect=False, dry_run=dry_run)
+        change = partial(apply_overrides_file, file=file, options=options)
+        return change_overrides(session, environment_id, None, change, dry_run=dry_run, check_unchanged=False)
 
     def read_rule_sets(self, environment_id: int) -> dict[str, ManagedRules]:
         """Return the rules of each tool or overrides file, by name. See ``group_by_manager``."""

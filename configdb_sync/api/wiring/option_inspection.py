@@ -1,4 +1,4 @@
-"""Inspect service options on the nodes, for the ``override``, ``lookup`` and ``deploy`` commands.
+"""Inspect service options on the nodes, for changes to the overrides, ``lookup`` and ``deploy``.
 
 Syncs do not use this module.
 """
@@ -58,6 +58,11 @@ class OptionChecker:
         return get_provider(source).get_services(self.bus_session)
 
     @property
+    def can_inspect(self) -> bool:
+        """Whether the nodes are accessed over MCollective."""
+        return self.services is not None
+
+    @property
     def bus_session(self) -> Session:
         """A copy of the session with the MCollective timeouts that this checker uses."""
         settings = self.session.settings
@@ -103,19 +108,14 @@ def change_overrides[ResultT: ChangeResult](
     change: Callable[[OverrideEditor], ResultT],
     *,
     dry_run: bool,
-    check_options: bool = True,
+    with_readers: bool = True,
+    check_unchanged: bool = True,
 ) -> ResultT:
-    """Open an override editor and call ``change`` with it.
+    """Call ``change`` with an override editor, once or twice. See ``check_and_change`` and ``open_editor``."""
 
-    If ``check_options`` is true, ``change`` is first called as a dry run to validate the service options that it sets.
-    """
+    def run(**fields: Any) -> ResultT:
+        with open_editor(session, environment_id, dry_run=dry_run, with_readers=with_readers) as editor:
+            return change(replace(editor, **fields))
 
-    def run(*, dry_run: bool, **findings: Any) -> ResultT:
-        with open_editor(session, environment_id, dry_run=dry_run, with_readers=True) as editor:
-            return change(replace(editor, **findings))
-
-    if not check_options:
-        return run(dry_run=dry_run)
     checker = OptionChecker(session, environment_id, source)
-    can_inspect = checker.services is not None
-    return check_and_change(run, checker.inspect_options, checker.cache_file, can_inspect=can_inspect, dry_run=dry_run)
+    return check_and_change(run, checker, dry_run=dry_run, check_unchanged=check_unchanged)

@@ -7,7 +7,8 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from configdb_sync.api.wiring.override_access import build_view, open_editor, start_finishing_changes
+from configdb_sync.api.wiring.option_inspection import change_overrides
+from configdb_sync.api.wiring.override_access import build_view, start_finishing_changes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.jsonvalues import Document, Json
@@ -20,9 +21,11 @@ from configdb_sync.configdb.server.document_paths import DocumentLocation, Kind
 from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, RequestError, RetryLaterError
 from configdb_sync.configdb.server.messages import Authorship
 from configdb_sync.core.inventory.nodes import UnknownNodeError, is_node_id
+from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments, RawEdit, RawEditor
 from configdb_sync.core.overrides.plan.preview import find_status_warnings
 from configdb_sync.core.overrides.plan.request import ChangeRequest
+from configdb_sync.core.overrides.report.results import RawResult
 from configdb_sync.core.overrides.report.warnings import format_warnings
 from configdb_sync.core.overrides.validate.raw_blocks import describe_refusal
 from configdb_sync.core.overrides.view import OverrideView
@@ -109,8 +112,8 @@ class _SyncedDocument:
         update: Callable[[Document], dict[str, Json]],
         named: Collection[KeyPath],
     ) -> tuple[Document, list[str]]:
-        with _translate_errors(), self._lock(authorship) as documents:
-            address = _build_address(documents.view, self.location)
+        def write(editor: OverrideEditor) -> RawResult:
+            documents, address = RawEditor(editor), _build_address(editor, self.location)
 
             def check_and_update(document: Document) -> dict[str, Json]:
                 check(document)
@@ -119,7 +122,14 @@ class _SyncedDocument:
                 return update(document)
 
             request = ChangeRequest(_ACTION, reason=authorship.comment, shows_values=False)
-            result = documents.write([RawEdit(address, self.kind, check_and_update, named)], request)
+            return documents.write([RawEdit(address, self.kind, check_and_update, named)], request)
+
+        # Without the editor's lock, the document could change while a stage is syncing the same node, and make it fail.
+        with _translate_errors(), self._open_session(authorship) as session:
+            environment_id = self.location.environment_id
+            result = change_overrides(
+                session, environment_id, None, write, dry_run=False, with_readers=False, check_unchanged=False
+            )
         if result.errors:
             raise RetryLaterError(
                 f"the document was stored, but the effective data is outdated; repeat the request: {result.errors[0]}"
@@ -127,8 +137,7 @@ class _SyncedDocument:
         return result.documents[0].after, format_warnings({**find_status_warnings(result), **result.warnings})
 
     @contextmanager
-    def _lock(self, authorship: Authorship) -> Iterator[RawEditor]:
-        """Without the lock, the document could change while a stage is syncing the same node, and make it fail."""
+    def _open_session(self, authorship: Authorship) -> Iterator[Session]:
         session = self.hooks.session
         session = replace(
             session,
@@ -137,11 +146,8 @@ class _SyncedDocument:
             is_new_run=authorship.is_new_run,
             author=authorship.author,
         )
-        with (
-            self.hooks.open_client(ChangeAuthor(run=session.run_id, author=session.author)) as client,
-            open_editor(replace(session, shared_client=client), self.location.environment_id) as editor,
-        ):
-            yield RawEditor(editor)
+        with self.hooks.open_client(ChangeAuthor(run=session.run_id, author=session.author)) as client:
+            yield replace(session, shared_client=client)
 
 
 def _build_address(view: OverrideView, location: DocumentLocation) -> DocumentAddress:

@@ -62,9 +62,11 @@ class OverrideEditor(ChangePlanner):
 
     Attributes:
         access: The callbacks that authorize and record writes, or None for a dry run, which stores nothing.
+        confirm: Called with the preview of a change before anything is stored. It can raise an exception to stop it.
     """
 
     access: WriteAccess | None
+    confirm: Callable[[ChangeResult], None] = lambda _preview: None
 
     @property
     def is_dry_run(self) -> bool:
@@ -95,6 +97,7 @@ class OverrideEditor(ChangePlanner):
         for _ in range(_MAX_TRIES):
             document, etag = self.storage.read_rules_document()
             plan = self.plan(request, document)
+            self.confirm(plan.result)
             if self.access is None:
                 _LOG.debug("did not store the rules: this is only a preview")
                 return plan.result

@@ -15,7 +15,9 @@ import pytest
 
 from configdb_sync.api.wiring.server_hooks import SessionHooks
 from configdb_sync.configdb.server.app import create_app
+from tests.core.overrides.front_ends import FrontEnds
 from tests.peers import tuning_box
+from tests.support.admin_endpoint import open_admin_endpoint
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 from tests.support.configdb_server import Api
@@ -75,3 +77,9 @@ def served_api(empty_cloud: Cloud) -> Iterator[Api]:
     session = replace(session, settings=replace(session.settings, wait=0))
     with closing(create_app(session.configdb_database_url)) as application:
         yield Api(application.with_hooks(partial(SessionHooks, session)))
+
+
+@pytest.fixture
+def front_ends(cloud: Cloud, served_api: Api) -> Iterator[FrontEnds]:
+    with open_admin_endpoint(cloud.env.session) as admin:
+        yield FrontEnds(cloud, admin, served_api)

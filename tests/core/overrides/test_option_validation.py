@@ -24,6 +24,7 @@ from configdb_sync.core.overrides.validate.values import InvalidRuleError, Unkno
 from configdb_sync.errors import BusError, SettingsError
 from configdb_sync.fuel.mcollective.outcomes import Outcome, Reply
 from configdb_sync.fuel.nodes.services import NodeServices
+from tests.core.overrides.front_ends import FrontEnds
 from tests.peers.node_python import ensure_node_python
 from tests.support.cloud import Cloud
 from tests.support.installed_services import InstalledServices
@@ -98,6 +99,33 @@ def test_a_name_without_effect_is_refused_with_a_suggestion_that_works(
     assert not nodes.contacted_ids
 
 
+@pytest.mark.parametrize("front_end", ["rules route", "raw put"])
+def test_a_request_asks_the_nodes_about_a_changed_option(
+    nodes: InstalledServices, front_ends: FrontEnds, front_end: str
+) -> None:
+    def write(option: str, value: object) -> str | None:
+        return front_ends.write(front_end, parse_key(option), value)
+
+    assert f"did you mean {QUOTA}" in write("nova.conf:DEFAULT/quota_instnces", 40)
+    assert "Integer" in write(QUOTA, 40.0)
+    assert front_ends.cloud.env.overrides.list() == []
+    assert write(QUOTA, 40) is None
+    nodes.contacted_ids.clear()
+    assert (write(QUOTA, 40), write("workers", 4), nodes.contacted_ids) == (None, None, set())
+    nodes.silent_ids.add("2")
+    assert write(RATIO, 2.5) is None
+
+
+def test_a_misspelled_raw_option_can_be_set_as_the_refusal_says(
+    nodes: InstalledServices, front_ends: FrontEnds
+) -> None:
+    option = "nova.conf:DEFAULT/quota_instnces"
+    assert "config override --set KEY=VALUE --new-key" in front_ends.write("raw put", parse_key(option), 40)
+    command = ("config", "override", "--set", f"{option}=40", "--node", 2, "--data-source", "astute", "--new-key")
+    assert front_ends.cloud.cli(*command).code == 0
+    assert front_ends.write("raw put", parse_key(QUOTA), 50) is None
+
+
 def test_a_stray_dollar_sign_is_refused_but_never_shown(cloud: Cloud, nodes: InstalledServices) -> None:
     assert nodes.read_as_nova(add_line("neutron/password", "Xy7$kq2Lm"), "neutron/password") == "an exception"
     assert nodes.read_as_nova(add_line("neutron/password", "Xy7$$kq2Lm"), "neutron/password") == "Xy7$kq2Lm"
@@ -113,6 +141,16 @@ def test_a_stray_dollar_sign_is_refused_but_never_shown(cloud: Cloud, nodes: Ins
     for values in ({"nova.conf:vnc/novncproxy_base_url": "$my_pi"}, {QUOTA: "$my_ip.example"}):
         with pytest.raises(InvalidRuleError, match="refers to no option"):
             set_options(cloud, values)
+
+
+@pytest.mark.parametrize("text", ["Winter27\nnova", "Winter27\r\n\r\n# rotated in May", "\nold\nWinter27"])
+def test_a_password_file_with_another_line_is_refused(cloud: Cloud, text: str) -> None:
+    command = ("override", "set", "--from-file", "nova.db_password=-", "--node", 2)
+    result = cloud.cli(*command, stdin=text)
+    assert (result.code, "line feed" in result.err, "Winter27" in result.err) == (2, True, False)
+    assert cloud.cli(*command, stdin=f"-----BEGIN PRIVATE KEY-----\n{text}").code == 0
+    assert cloud.cli(*command, "--change-type", stdin=text).code == 0
+    assert cloud.env.lookup("nova.db_password", node="2").value == text
 
 
 def test_a_stray_dollar_sign_is_refused_without_a_node(cloud: Cloud) -> None:

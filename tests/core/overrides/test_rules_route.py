@@ -460,7 +460,7 @@ def test_mapping_merges_unless_it_says_replace(
 def test_response_says_that_a_service_option_is_unchecked(api: AdminEndpoint) -> None:
     reply = put(api, {"key": "nova.conf:DEFAULT/debug", "value": True, "role": "compute"})
     (warning,) = (warning for warning in reply.json["warnings"] if warning["kind"] == "option-unchecked")
-    assert ("`configdb-sync deploy --env 5`" in warning["message"], warning["nodes"]) == (True, ["2"])
+    assert ("not read over MCollective" in warning["message"], warning["nodes"]) == (True, ["2"])
 
 
 def test_response_names_only_the_computed_keys_that_the_change_affects(cloud: Cloud, api: AdminEndpoint) -> None:

@@ -54,7 +54,7 @@ def root(tmp_path: Path) -> Path:
         (build_version3("astute"), ("size=2", "-r", "plugins/x"), "does not list plugins/x"),
         (build_version3("astute"), ("threads=2", "-r", "module/nova"), "does not list module/nova"),
         (build_version3("site"), ("workers=2",), "does not list astute"),
-        (build_version3("site"), ("pool.size=2",), "does not list plugins/x"),
+        (build_version3("site"), ("pool.size=2", "--new-key"), "does not list plugins/x"),
         (build_version3("astute", datadir="/srv"), ("workers=2",), "/srv"),
         (build_version3("astute", datadir=None), ("workers=2",), "no datadir"),
         (build_version5({"path": "astute.yaml"}, datadir="data"), ("workers=2",), "absolute path"),
@@ -109,7 +109,7 @@ def test_key_of_an_unlisted_file_is_written_where_hiera_reads_it(
 ) -> None:
     require_programs("ruby", "hiera")
     sync(cli, root, build_version3(*levels))
-    set_override(cli, f"{key}=2")
+    set_override(cli, f"{key}=2", *(["--new-key"] if "." in key else []))
     sync(cli, root, build_version3(*levels))
     config = root.with_name("for-ruby.yaml")
     config.write_text(yaml.safe_dump(build_version3(*levels, datadir=str(root / "node-1/etc/hiera"))))

@@ -201,7 +201,9 @@ class RawEditor(RawDocuments):
         super().__init__(editor)
         self.editor = editor
 
-    def write(self, edits: Sequence[RawEdit], request: ChangeRequest, *, change_type: bool = False) -> RawResult:
+    def write(
+        self, edits: Sequence[RawEdit], request: ChangeRequest, *, new_key: bool = False, change_type: bool = False
+    ) -> RawResult:
         """Apply document edits, at most one per document, together with ``request``. See ``OverrideEditor.change``."""
         editor = self.editor
         for edit in edits:
@@ -254,7 +256,7 @@ class RawEditor(RawDocuments):
                     rule = document.build_rule(key, block, editor.author, editor.now, request.reason)
                     spelling = (edit.spelling or {}).get(key)
                     named = [path for path in edit.named if path[0] == key]
-                    proposals.append(Proposal(rule, spelling, new_key=True, change_type=change_type, named=named))
+                    proposals.append(Proposal(rule, spelling, new_key=new_key, change_type=change_type, named=named))
             return [*(rule for rule in request.edit(rule_set) if rule not in replaced), *proposals]
 
         discarded = [

@@ -52,6 +52,7 @@ def replace_documents(
     content: Json,
     *,
     spelling: Json = None,
+    new_key: bool = False,
     change_type: bool = False,
     reason: str | None = None,
 ) -> RawResult:
@@ -69,7 +70,9 @@ def replace_documents(
     for address in (address for address in addresses if not documents.has_rules(address, kind)):
         check_booleans((), content, spelling, map(documents.read_base, [address]))
     raw_edits = [RawEdit(address, kind, lambda _: content, spelling=spelling) for address in addresses]
-    return documents.write(raw_edits, ChangeRequest(_SET_ACTIONS[kind], reason=reason), change_type=change_type)
+    return documents.write(
+        raw_edits, ChangeRequest(_SET_ACTIONS[kind], reason=reason), new_key=new_key, change_type=change_type
+    )
 
 
 def set_keys(
@@ -123,7 +126,9 @@ def set_keys(
         return document
 
     raw_edits = [RawEdit(address, kind, partial(update, address), new_values[address]) for address in new_values]
-    result = documents.write(raw_edits, ChangeRequest(_SET_ACTIONS[kind], reason=reason), change_type=change_type)
+    result = documents.write(
+        raw_edits, ChangeRequest(_SET_ACTIONS[kind], reason=reason), new_key=new_key, change_type=change_type
+    )
     return replace(result, notes=(*dict.fromkeys(notes), *result.notes))
 
 

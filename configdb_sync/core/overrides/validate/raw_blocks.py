@@ -116,8 +116,9 @@ def validate_raw_block(
 
 
 def describe_refusal(error: ConfigDBSyncError) -> str:
-    """Return an error's text for a client of ConfigDB's API, which has no parameter that allows another type."""
-    return str(error).replace("`change_type`", "`configdb-sync config override --set KEY=VALUE --change-type`")
+    """Return an error's text for a client of ConfigDB's API, which has no parameters for these flags."""
+    text = str(error).replace("`change_type`", "`configdb-sync config override --set KEY=VALUE --change-type`")
+    return text.replace("`new_key`", "`configdb-sync config override --set KEY=VALUE --new-key`")
 
 
 def _list_current_blocks(

@@ -19,13 +19,21 @@ type IsSecret = Callable[[KeyPath], bool]
 _CONTROL_NAMES = {"\n": "line feed", "\r": "carriage return", "\t": "tab"}
 
 
-def check_visible(key: KeyPath, text: str, is_secret: IsSecret) -> None:
+def check_visible(key: KeyPath, text: str, is_secret: IsSecret, *, may_have_lines: bool = False) -> None:
     """Raise ``InvalidRuleError`` if a secret has a character that an editor or a shell may have added unnoticed.
 
-    A text of several lines, such as a private key, is not a password, and is accepted as it is.
+    A password has one line. Several lines are accepted as they are in a PEM block, such as a private key, under a key
+    whose name does not suggest a secret, or if ``may_have_lines`` is true.
     """
-    if "\n" in text.strip() or (text.isprintable() and text == text.strip()) or not is_secret(key):
+    if (text.isprintable() and text == text.strip()) or not is_secret(key):
         return
+    if "\n" in text.strip():
+        if may_have_lines or "-----BEGIN " in text or not is_secret_path(key):
+            return
+        raise InvalidRuleError(
+            f"the secret value of {format_key(key)} has several lines, so it contains a line feed (U+000A)",
+            hint="keep only the secret's line in the file or variable, or use `change_type` if you mean all lines",
+        )
     places = (("starts with", text[0]), ("ends with", text[-1]), *(("contains", character) for character in text))
     place, character = next(
         (place, character)

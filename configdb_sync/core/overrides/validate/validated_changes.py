@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Protocol
 
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.core.overrides.model.history_entries import Change
@@ -20,21 +21,34 @@ from configdb_sync.fuel.nodes.option_definitions import OptionQuery
 from configdb_sync.fuel.nodes.option_facts import OptionInspection, OptionQueries
 
 
+class InspectableNodes(Protocol):
+    """The nodes that can check service options, and the file in which their warnings are kept."""
+
+    @property
+    def cache_file(self) -> Path:
+        """The path of the file in which warnings about service options are cached."""
+
+    @property
+    def can_inspect(self) -> bool:
+        """Whether the nodes run services that can be queried."""
+
+    def inspect_options(self, queries: OptionQueries) -> OptionInspection:
+        """Return what each node reports about the options, or why it cannot."""
+
+
+class _UncheckedOptionsError(Exception):
+    """Interrupts a change before it is stored. The argument is its preview."""
+
+
 def check_and_change[ResultT: ChangeResult](
-    change: Callable[..., ResultT],
-    inspect_options: Callable[[OptionQueries], OptionInspection],
-    cache_file: Path,
-    *,
-    can_inspect: bool,
-    dry_run: bool,
+    change: Callable[..., ResultT], nodes: InspectableNodes, *, dry_run: bool, check_unchanged: bool
 ) -> ResultT:
-    """Check new service option values against the services on the nodes, and then apply the change.
+    """Apply a change, after the services on the nodes have checked the options that it sets.
 
-    The ``change`` callback performs the change, and must accept a ``dry_run`` argument. It is called up to twice:
-
-    1. The first call determines which options to check. If the nodes can be queried (``can_inspect``), it is a dry run.
-    2. A second call follows if the nodes can be queried. It receives the additional arguments ``secret_options`` and
-       ``inspection``, which the callback must pass to its ``OverrideEditor``.
+    Args:
+        change: Performs the change, and passes its keyword arguments to its ``OverrideEditor``. If the nodes have to be
+            queried, the first call is interrupted, because it holds the environment lock and would delay a stage.
+        check_unchanged: Query the nodes even if every option keeps its value.
 
     Returns:
         The result of ``change``, extended with option warnings and the options' old values.
@@ -42,19 +56,31 @@ def check_and_change[ResultT: ChangeResult](
     Raises:
         InvalidRuleError: A service rejects a new value. Nothing has been stored.
     """
-    # Query the nodes based on a dry run. The real change holds the environment lock, so querying the nodes during that
-    # change would delay any running stage.
-    result = change(dry_run=dry_run or can_inspect)
+
+    def needs_check(preview: ChangeResult) -> bool:
+        statuses = (status for status, _ in _iter_queries(preview.statuses))
+        return any(check_unchanged or _has_new_value(status.override, preview.change) for status in statuses)
+
+    def stop_if_unchecked(preview: ChangeResult) -> None:
+        if needs_check(preview) and nodes.can_inspect:
+            raise _UncheckedOptionsError(preview)
+
+    try:
+        result = change(confirm=stop_if_unchecked)
+    except _UncheckedOptionsError as interruption:
+        result = interruption.args[0]
+    if not needs_check(result):
+        return result
     queries = defaultdict(list)
     for status, query in _iter_queries(result.statuses):
         for node_id in status.nodes:
             queries[node_id].append(query)
-    inspection = inspect_options(queries)
+    inspection = nodes.inspect_options(queries)
     warnings = _check_values(result, inspection)
-    secret_options = option_validation.find_secret_options(inspection, result.masker)
-    if can_inspect and (queries or not dry_run):
-        result = change(dry_run=dry_run, secret_options=secret_options, inspection=inspection)
-    name_problems = update_name_problems(cache_file, inspection, dry_run=dry_run)
+    if nodes.can_inspect:
+        secret_options = option_validation.find_secret_options(inspection, result.masker)
+        result = change(secret_options=secret_options, inspection=inspection)
+    name_problems = update_name_problems(nodes.cache_file, inspection, dry_run=dry_run)
     warnings |= option_validation.collect_warnings(inspection, name_problems, result.masker)
     return replace(
         result,
@@ -82,9 +108,9 @@ def _iter_queries(statuses: Sequence[OverrideStatus]) -> Iterator[tuple[Override
                 yield status, query
 
 
-def _has_new_value(rule: Rule, change: Change | None) -> bool:
+def _has_new_value(rule: Rule | RemovedOverride, change: Change | None) -> bool:
     """Return whether a change sets a new value for a rule, rather than only changing metadata such as its manager."""
-    if change is None or rule not in change.shown.added:
+    if change is None or isinstance(rule, RemovedOverride) or rule not in change.shown.added:
         return False
     return not any(old.id == rule.id and is_json_equal(old.target, rule.target) for old in change.shown.removed)
 
@@ -105,7 +131,7 @@ def _check_values(result: ChangeResult, inspection: OptionInspection) -> dict[Ov
         if node_ids := [node_id for node_id in status.nodes if inspection[node_id][query].description.is_unreadable]:
             facts = inspection[node_ids[0]][query]
             message = option_validation.describe_rejection(status.key, query, facts, result.masker)
-            if isinstance(status.override, Rule) and _has_new_value(status.override, result.change):
+            if _has_new_value(status.override, result.change):
                 errors.append(message)
             else:
                 warnings[OverrideWarning(WarningKind.OPTION_VALUE, status.key, message)] = node_ids

@@ -169,7 +169,8 @@ class Validator:
         # reason to refuse this one.
         rules = [*self.rule_set.rules, *find_parent_rules(rule, self.proposed)]
         rule = validate_and_convert_value(
-            proposal,
+            # ConfigDB's API has no flag for a new key, so a raw document may have any keys.
+            replace(proposal, new_key=True) if rule.scope.is_level else proposal,
             nodes,
             [other for other in rules if not is_in_the_way(other, rule)],
             self.now,
@@ -181,10 +182,14 @@ class Validator:
         members = [data.node for data in nodes]
         documents = [document for data in nodes for document in data.values.values()]
         for key, text in iter_scalars(rule.value, rule.key):
-            # Pinning a text that Fuel has written changes nothing about how it is read.
-            if not isinstance(text, str) or any(get_value(document, key) == text for document in documents):
+            if not isinstance(text, str):
                 continue
-            check_visible(key, text, is_secret)
+            old_values = [get_value(document, key) for document in documents]
+            # Pinning a text that Fuel has written changes nothing about how it is read.
+            if text in old_values:
+                continue
+            has_lines = any(isinstance(old, str) and "\n" in old.strip() for old in old_values)
+            check_visible(key, text, is_secret, may_have_lines=has_lines or proposal.change_type)
             check_option_text(key, text, is_secret, is_meant=proposal.interpolate)
             if "%{" in text:
                 interpolator = self._future_interpolator
