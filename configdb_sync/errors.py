@@ -234,6 +234,10 @@ class UnknownOriginError(DecisionRequiredError, AmbiguousError):
     """
 
 
+class NewerThanBackupError(UnknownOriginError):
+    """A node's overrides differ from those in a restored backup. The node keeps its values until the user chooses."""
+
+
 class UndeclaredFileError(UnknownOriginError):
     """A file contains overrides, but no longer belongs to a data source, so a sync cannot change or remove them."""
 

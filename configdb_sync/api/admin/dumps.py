@@ -4,6 +4,7 @@ A dump can also be loaded into a ConfigDB that already contains override rules.
 """
 
 from collections.abc import Iterable, Sequence
+from contextlib import closing
 from itertools import chain
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from configdb_sync.configdb.client import dump
 from configdb_sync.configdb.client.dump import DumpEntry, LoadResult
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import SettingsError
+from configdb_sync.infrastructure.store.records import mark_records_restored
 from configdb_sync.operations.backup.dump_load import list_replaced_files, strip_rendered_blocks
 
 
@@ -50,6 +52,10 @@ def load_dump(
         manifest = dump.renumber_manifest(manifest, environment_id)
     with session.open_client(comment=reason) as client:
         importer = dump.EnvironmentImport(client, manifest)
+        if client.get_environment(manifest.env) is None:
+            # The dump takes the place of a lost ConfigDB, and may be older than the nodes' files.
+            with closing(session.open_database()) as database:
+                mark_records_restored(database, manifest.env)
         if not overwrite or client.get_environment(manifest.env) is None:
             return manifest.env, importer.load(dump_entries, replace=overwrite)
         storage = OverrideStorage.open(client, manifest.env)

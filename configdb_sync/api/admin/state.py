@@ -1,9 +1,11 @@
 """Locate an installation's files and databases for backup, restore and encryption."""
 
+from contextlib import closing
 from pathlib import Path
 
 from configdb_sync.api.wiring.embedded import EMBEDDED
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.infrastructure.store.records import mark_records_restored
 from configdb_sync.operations.backup import state_copy
 from configdb_sync.operations.backup.archive import BackupManifest
 from configdb_sync.operations.encryption import EncryptableState
@@ -19,9 +21,13 @@ def restore_backup(session: Session, path: Path, *, replace: bool = False) -> st
 
     Errors from ``state_copy.restore_backup`` are propagated.
     """
-    return state_copy.restore_backup(
-        path, _locate_state_files(session), replace=replace, wait=session.settings.wait, clock=session.clock
-    )
+    files = _locate_state_files(session)
+    result = state_copy.restore_backup(path, files, replace=replace, wait=session.settings.wait, clock=session.clock)
+    if files.external_databases:
+        # Nothing else shows that `pg_restore` has brought back old rules.
+        with closing(session.open_database()) as database:
+            mark_records_restored(database)
+    return result
 
 
 def _locate_state_files(session: Session) -> state_copy.StateFiles:

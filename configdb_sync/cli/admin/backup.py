@@ -51,15 +51,16 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
             " clear text, so delete them when you no longer need them."
         )
     show_message(
-        "The next sync or deployment applies the overrides in the backup, including any old passwords."
-        " If a key is overridden on a node but not in the backup, it keeps its current value."
-        " Run `configdb-sync plan` to list those keys, and then choose whether to keep or revert them."
+        "Run `configdb-sync sync` before Fuel's next deployment replaces the nodes' files. A node whose overrides"
+        " differ from the backup keeps its values until you choose."
         " The tokens in the backup are valid again, even if you have replaced them."
     )
     show_message(
         "If you use the systemd services, run `configdb-sync admin services apply` so that they use the restored data."
     )
-    _show_external_database_hints(manifest, "restored", "pg_restore -d NAME FILE")
+    _show_external_database_hints(manifest, "restored", "pg_restore --clean --if-exists -d NAME FILE")
+    if manifest.external_databases:
+        show_message("If you run pg_restore after this command, repeat this command with --replace.")
 
 
 def _show_external_database_hints(manifest: BackupManifest, action: str, suggested_command: str) -> None:

@@ -18,12 +18,14 @@ from configdb_sync.core.sync.attribute.documents import load_documents
 from configdb_sync.core.sync.attribute.evidence import iter_versions
 from configdb_sync.core.sync.decide.changes import add_change, decide_with_overrides
 from configdb_sync.core.sync.decide.decision import Decision
+from configdb_sync.core.sync.decide.newer_overrides import iter_dispute_errors
 from configdb_sync.core.sync.decide.override_warnings import find_override_warnings
 from configdb_sync.core.sync.decide.plan_notes import add_notes_and_problems
 from configdb_sync.core.sync.decide.rendered_rules import follow_plugin_copies, render_rules
 from configdb_sync.core.sync.decide.unsafe_changes import withhold_shrunken_uploads
 from configdb_sync.core.sync.decide.unsynced_files import find_undeclared_overrides, is_affected_by_overrides
 from configdb_sync.core.sync.node_log import log_failure, log_step
+from configdb_sync.core.sync.options import Accept
 from configdb_sync.core.sync.plan import NodePlan
 from configdb_sync.core.sync.read.context import RunContext
 from configdb_sync.core.sync.read.node import OpenNode, open_node
@@ -111,6 +113,8 @@ def _plan_documents(node: OpenNode) -> NodeWork:
     if rendering is not None and node.supports_writes:
         with node.optional_steps.guard(Step.WARNINGS):
             plan.warnings += tuple(find_override_warnings(node, rendering, rule_set, decisions))
+        if rendering.disputes and node.options.accept is not Accept.NODE:
+            plan.problems += tuple(iter_dispute_errors(node, rendering))
     for error in plan.problems:
         if error.file and error.data_source not in decisions and is_affected_by_overrides(node, error, rendering):
             plan.failed_override_files += (error.file,)

@@ -27,6 +27,7 @@ from configdb_sync.core.overrides.adoption import Adoption, plan_adoption
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.ledger import KeyDigest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.parse.disputed_values import accept_disputed_values
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor, may_need_update
 from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.report.warnings import OverrideWarning
@@ -36,6 +37,7 @@ from configdb_sync.core.overrides.tracking.states import KeyCheck
 from configdb_sync.core.sync.decide.override_warnings import find_orphan_warnings
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.node_steps import plan_node
+from configdb_sync.core.sync.options import Accept
 from configdb_sync.core.sync.owners import Owners
 from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
 from configdb_sync.core.sync.read.active_rules import RunRules
@@ -216,6 +218,12 @@ class Run(RunInputs):
                 continue
             self._record_node(progress, node_id, outcome)
         self._store_results(context, progress, node_ids)
+        if options.accept is Accept.NODE and context.remote.bookkeeping_id and progress.fatal_error is None:
+            try:
+                with self.open_editor(check_writable=context.remote.check_owner_active) as editor:
+                    accept_disputed_values(editor, node_ids)
+            except ConfigDBSyncError as error:
+                progress.stop(error)
         failpoints.hit("run-done")
         return progress.build_report()
 

@@ -35,6 +35,7 @@ from configdb_sync.errors import (
     ConfigDBError,
     ConfigDBSyncError,
     DecisionRequiredError,
+    NewerThanBackupError,
     UnavailableError,
     UndeclaredFileError,
     UnknownOriginError,
@@ -235,12 +236,14 @@ def _suggest_resolution(report: Report) -> str:
             "files that lost most of their keys were not uploaded to ConfigDB: if the loss is intended, upload them"
             f" with `configdb-sync approve {report.unsafe_digest}` and `{sync_command}`"
         )
-    file_hints = {str(problem.hint) for problem in report.problems if isinstance(problem, UndeclaredFileError)}
-    if file_hints:
-        steps.append(f"a file with overrides is no longer synced: {shorten_message(min(file_hints))}")
-    hints = sorted(
-        {str(problem.hint) for problem in report.problems if isinstance(problem, UnknownOriginError)} - file_hints
-    )
+    summaries = {
+        UndeclaredFileError: "a file with overrides is no longer synced",
+        NewerThanBackupError: "some overrides on the nodes differ from the restored backup",
+    }
+    for kind, summary in summaries.items():
+        if kind_hints := {str(problem.hint) for problem in report.problems if isinstance(problem, kind)}:
+            steps.append(f"{summary}: {shorten_message(min(kind_hints))}")
+    hints = sorted({str(problem.hint) for problem in report.problems if type(problem) is UnknownOriginError})
     if hints:
         advice = hints[0] if len(hints) == 1 else f"see `configdb-sync plan --env {report.environment}`"
         steps.append(

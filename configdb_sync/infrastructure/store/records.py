@@ -381,19 +381,21 @@ class RecordStore:
         return sa.and_(*(table.c[name] == value for name, value in self._scope.items()))
 
 
-def mark_records_restored(database: Database) -> None:
-    """Mark all sync records as restored from a backup, which means that they may be older than the nodes' files.
+def mark_records_restored(database: Database, environment_id: int | None = None) -> None:
+    """Mark sync records as restored, which means that they or ConfigDB may be older than the nodes' files.
 
-    Also delete the restored leases (database locks), and the fingerprints that would let the next sync skip a node as
-    unchanged. Both are out of date. Do not call this function while a sync is running.
+    Also delete the fingerprints that would let the next sync skip a node as unchanged. Without ``environment_id``, the
+    whole database was restored, so its leases (database locks) are out of date too, and no sync may be running.
     """
 
-    def mark_all_rows(connection: Connection) -> None:
-        _update_rows(connection, sa.true(), lambda record: replace(record, restored=True))
+    def mark_rows(connection: Connection) -> None:
+        condition = sa.true() if environment_id is None else RECORDS.c.environment == environment_id
+        _update_rows(connection, condition, lambda record: replace(record, restored=True))
         connection.execute(sa.delete(FINGERPRINTS))
-        connection.execute(sa.delete(LEASES))
+        if environment_id is None:
+            connection.execute(sa.delete(LEASES))
 
-    database.write(mark_all_rows)
+    database.write(mark_rows)
 
 
 def update_records(

@@ -70,7 +70,7 @@ HEADLINES = {
     FindingKind.DRIFT: "files were changed on nodes",
     FindingKind.EDIT_UPLOADED: "edits from nodes were uploaded",
     FindingKind.WITHHELD: "changes are waiting for approval",
-    FindingKind.UNKNOWN_ORIGIN: "files may still contain overrides that were removed",
+    FindingKind.UNKNOWN_ORIGIN: "a removed override or a restored backup needs a decision",
     FindingKind.NODE_FAILED: "nodes cannot be synced",
     FindingKind.NODE_WITHOUT_RUN: "nodes have not been synced recently",
     FindingKind.OVERRIDE_EXPIRED: "expired overrides are still on nodes",

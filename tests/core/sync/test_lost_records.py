@@ -160,7 +160,7 @@ def test_value_that_an_override_had_after_a_backup_does_not_become_the_nodes_own
     mark_records_restored(master.database)
     master.edit("astute", "backed up", "newer")
     assert master.sync(accept=Accept.NODE).problems == ()
-    assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == ("backed up", "own")
+    assert (master.read("astute")["debug"], master.get_values("astute")["debug"]) == ("newer", "own")
 
 
 def test_marked_file_that_is_newer_than_a_backup_is_not_taken_for_a_copy_of_a_base_file(master: Master) -> None:

@@ -142,9 +142,9 @@ def test_override_set_after_backup_does_not_become_the_nodes_value(
     for _ in range(2):
         result = new_master(*sync_arguments)
         assert result.code == ExitCode.PARTIAL
-        assert "the override of nova.debug expired or was removed" in result.out
+        assert "the overrides of nova.debug differ from the restored backup" in result.out
         assert "overrides of x," in result.out
-        assert run_ok(new_master, "config", "get", *NODE_2_KEY, "nova.debug") == "false\n"
+        assert run_ok(new_master, "config", "get", *NODE_2_KEY, "nova.debug", "--values") == "false\n"
     # The operator resolves the conflict in favor of ConfigDB.
     result = new_master(*sync_arguments, "--accept-configdb", "--node", 2)
     assert result.code == ExitCode.OK, result.out
@@ -167,7 +167,7 @@ def test_a_rule_set_after_the_backup_does_not_become_the_nodes_value(
 
     run_ok(new_master, "admin", "restore", tmp_path / "a.tgz")
     assert new_master(*sync_arguments).code == ExitCode.PARTIAL
-    assert run_ok(new_master, "config", "get", *NODE_2_KEY, "nova.debug") == "false\n"
+    assert run_ok(new_master, "config", "get", *NODE_2_KEY, "nova.debug", "--values") == "false\n"
     run_ok(new_master, *sync_arguments, "--accept-configdb")
     assert yaml.safe_load((nodes_dir / "node-2/etc/fuel/cluster/5/astute.yaml").read_text())["nova"]["debug"] is False
     assert yaml.safe_load((nodes_dir / "node-2/etc/hiera/globals.yaml").read_text())["use_syslog"] is False

@@ -74,6 +74,13 @@ class PluginCopy(NamedTuple):
     is_whole_block: bool
 
 
+class Dispute(NamedTuple):
+    """A key that is newer than a restored backup, and a digest of the backup's rules. See ``render.disputes``."""
+
+    key: KeyPath
+    rules_digest: str
+
+
 @dataclass(frozen=True)
 class Ledger:
     """The rendering and sync state of one node's overrides.
@@ -93,6 +100,7 @@ class Ledger:
     changed_lists: frozenset[ChangedList] = frozenset()
     plugin_copies: frozenset[PluginCopy] = frozenset()
     retired: frozenset[KeyDigest] = frozenset()
+    disputes: frozenset[Dispute] = frozenset()
 
     @classmethod
     def from_document(cls, document: Document) -> Ledger:

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
@@ -68,6 +68,7 @@ class NodeData:
         stored_ledger: The JSON text and the ETag of the complete ledger, for the same purpose. The parsed document
             would take five times as much memory.
         level_documents: The documents of each data source, restricted to ``keys``, before they were separated.
+        found: The data in the node's files, while the first sync after a restore has yet to store it.
     """
 
     node: Node
@@ -87,6 +88,12 @@ class NodeData:
     stored_ledger: tuple[str, str | None] = field(default=("{}", None), repr=False, compare=False)
     level_documents: Mapping[str, LevelDocuments] = field(default_factory=dict, repr=False, compare=False)
     hiera_version: HieraVersion = HieraVersion.UNKNOWN
+    found: Documents | None = field(default=None, repr=False, compare=False)
+
+    @cached_property
+    def kept_values(self) -> Documents:
+        """The data from which the node's disputed keys take their values. See ``disputes``."""
+        return self.compute_effective(self.rendered) if self.found is None else self.found
 
     @property
     def synced_digests(self) -> frozenset[KeyDigest]:
@@ -129,6 +136,7 @@ class NodeData:
                 ledger,
                 rendered=frozenset(entry for entry in ledger.rendered if entry.key in keys),
                 synced=frozenset(entry for entry in ledger.synced if entry.key[0] in keys),
+                disputes=frozenset(entry for entry in ledger.disputes if entry.key[0] in keys),
             )
         return cls(
             node,

@@ -27,13 +27,14 @@ from configdb_sync.core.inventory.keys import (
     replace_value,
 )
 from configdb_sync.core.overrides.model.failures import ChangedLeaf, ChangedValue
-from configdb_sync.core.overrides.model.holds import HeldChanges, apply_holds
-from configdb_sync.core.overrides.model.ledger import Ledger, compute_digest
+from configdb_sync.core.overrides.model.holds import HeldChanges, apply_holds, select_overlapping
+from configdb_sync.core.overrides.model.ledger import Dispute, Ledger, compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
 from configdb_sync.core.overrides.options.node_services import is_service_missing
 from configdb_sync.core.overrides.options.service_options import PRESENT, strip_ensure_present
 from configdb_sync.core.overrides.render.derived_values import DERIVED_KEYS, INPUTS_WITH_DEFAULTS, OPTIONAL_INPUTS
+from configdb_sync.core.overrides.render.disputes import DISPUTE_CAUSE, find_open_disputes, iter_keeping_rules
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.errors import ConcurrentChangeError
 
@@ -58,6 +59,7 @@ class Rendering:
             ``(data source, key)`` pair maps to the rule that caused the addition.
         held: The changes that holds keep from the node.
         ignored: The current overrides that are not applied because of a hold.
+        disputes: The entries of the node's ledger that still suspend rules, with the data sources that they affect.
     """
 
     data: NodeData
@@ -67,6 +69,7 @@ class Rendering:
     implied: Mapping[tuple[str, KeyPath], Rule] = field(default_factory=dict)
     held: HeldChanges = field(default_factory=HeldChanges)
     ignored: frozenset[Rule] = frozenset()
+    disputes: Mapping[Dispute, Sequence[str]] = field(default_factory=dict)
 
     @property
     def used_rules(self) -> list[Rule]:
@@ -206,7 +209,7 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     """Apply the rules that are active at ``now`` to a node's base values.
 
     A rule that cannot be applied is reported as blocked instead of raising an error. For the keys that are held on the
-    node, the copies in the holds are applied instead of the current overrides.
+    node, the copies in the holds are applied instead of the current overrides. Disputed keys keep their values.
 
     Rules on different top-level keys never affect each other. Rules on the same top-level key are applied from the
     widest scope to the narrowest, so the most specific rule wins. For example::
@@ -219,6 +222,29 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     data, node = data.claim_adopted_blocks(rule_set), data.node
     levels = (node.levels[:depth] for depth in range(len(node.levels) + 1))
     raw_rules = [rule for path in levels for rule in rule_set.list_raw_rules(path) if rule.sent]
+    rendering = _render_with_holds(data, rule_set, now, raw_rules)
+    disputes = data.ledger.disputes and find_open_disputes(data, rendering.used_rules, rendering.effective)
+    if not disputes:
+        return rendering
+    keys = [dispute.key for dispute in disputes]
+    suspended = select_overlapping(rendering.used_rules, keys)
+    kept = render_overrides(
+        data, [*{*rendering.used_rules} - suspended, *iter_keeping_rules(data, keys, now)], raw_rules
+    )
+    unused = [rule for rule in rendering.rules if rule in suspended or rule in rendering.ignored]
+    blocked = {**kept.blocked, **dict.fromkeys(suspended, DISPUTE_CAUSE)}
+    return replace(
+        kept,
+        rules=(*unused, *kept.rules),
+        blocked=blocked,
+        held=rendering.held,
+        ignored=rendering.ignored,
+        disputes=disputes,
+    )
+
+
+def _render_with_holds(data: NodeData, rule_set: RuleSet, now: datetime, raw_rules: Sequence[Rule]) -> Rendering:
+    node = data.node
     current = render_overrides(data, select_active_rules(rule_set.rules, node, now), raw_rules)
     holds = [hold for hold in rule_set.holds if node.id not in hold.free_ids]
     kept = {*apply_holds(current.rules, holds, node)} if holds else None

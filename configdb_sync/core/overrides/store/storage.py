@@ -360,9 +360,10 @@ class OverrideStorage:
             # keep the entries for blocks that are still stored.
             stored_blocks = self._select_stored_blocks(levels, obsolete_blocks)
             rendered = (ledger.rendered - obsolete_blocks) | written_blocks | stored_blocks
-            return replace(ledger, revision=revision, rendered=rendered)
+            return replace(ledger, revision=revision, rendered=rendered, disputes=ledger.disputes - ended_disputes)
 
-        is_changed = bool(changed_sources or added_blocks or obsolete_blocks)
+        ended_disputes = ledger.disputes.difference(rendering.disputes)
+        is_changed = bool(changed_sources or added_blocks or obsolete_blocks or ended_disputes)
         if is_changed:
             self.update_ledger(levels, record_written_blocks, reread=True)
         return is_changed

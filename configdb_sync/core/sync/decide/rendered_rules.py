@@ -28,6 +28,7 @@ from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_changes
 from configdb_sync.core.sync.attribute.plugin_copies import correct_globals, follow_copies
+from configdb_sync.core.sync.decide.newer_overrides import add_disputes
 from configdb_sync.core.sync.node_log import log_step
 from configdb_sync.core.sync.options import Accept
 from configdb_sync.core.sync.read.node import OpenNode
@@ -81,7 +82,14 @@ def render_rules(
         data = replace(data, ledger=replace(data.ledger, changed_lists=lists))
     ledger = add_copies_to_ledger(data, replaced_values, records, active_rules)
     ledger = replace(ledger, retired=ledger.retired.union(_iter_retired_secrets(data, replaced_values)))
-    return rule_set, render(replace(data, ledger=ledger), rule_set, rules.now)
+    is_restored = node.supports_writes and any(record.restored for record in node.records.local.values())
+    prefers_backup = node.supports_writes and node.options.ambiguity_winner is Accept.CONFIGDB
+    if is_restored or prefers_backup:
+        ledger = replace(ledger, disputes=frozenset())
+    rendering = render(replace(data, ledger=ledger), rule_set, rules.now)
+    if is_restored and not prefers_backup:
+        rendering = render(add_disputes(rendering, documents, node.options.stage), rule_set, rules.now)
+    return rule_set, rendering
 
 
 def _iter_retired_secrets(data: NodeData, stored_values: Documents) -> Iterator[KeyDigest]:

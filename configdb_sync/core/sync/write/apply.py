@@ -219,6 +219,7 @@ class NodeApplier:
                     changed_lists=ledger.changed_lists,
                     plugin_copies=ledger.plugin_copies,
                     retired=ledger.retired,
+                    disputes=ledger.disputes,
                 )
             )
 

@@ -1,0 +1,104 @@
+"""Store the values that the nodes keep after a restore as rules. See ``render.disputes``."""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, is_json_equal
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import get_value, is_prefix
+from configdb_sync.core.overrides.editor import OverrideEditor
+from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope
+from configdb_sync.core.overrides.plan.request import ChangeRequest
+from configdb_sync.core.overrides.render.derived_values import list_other_names
+from configdb_sync.core.overrides.render.disputes import iter_keeping_rules
+from configdb_sync.core.overrides.render.node_data import NodeData
+from configdb_sync.core.overrides.render.rendering import is_applicable, render
+from configdb_sync.core.overrides.report.results import ChangeResult
+from configdb_sync.core.overrides.validate.ownership import Ownership
+from configdb_sync.core.overrides.validate.rules import Proposal
+from configdb_sync.errors import AmbiguousError
+
+
+def accept_disputed_values(editor: OverrideEditor, node_ids: Collection[str]) -> None:
+    """Change the rules so that they give these nodes their disputed values. Raises ``AmbiguousError`` if none can."""
+    absent_ids = {*editor.inventory.missing_ids, *editor.inventory.removed_ids}
+    present = [node for node in editor.inventory.nodes if node.id not in absent_ids]
+    top_keys = {dispute.key[0] for node in present for dispute in editor.storage.read_ledger(node.levels).disputes}
+    if not top_keys:
+        return
+    nodes = list(editor.read_nodes(present, top_keys))
+
+    def edit(rule_set: RuleSet) -> list[Rule | Proposal]:
+        wanted: dict[KeyPath, dict[str, Rule | None]] = defaultdict(dict)
+        for data in (data for data in nodes if data.node.id in node_ids):
+            keys = [dispute.key for dispute in render(data, rule_set, editor.now).disputes]
+            for key in {*keys}.difference(*map(_list_implied_keys, keys)):
+                wanted[key][data.node.id] = _build_node_rule(data, key, editor)
+        outdated = {
+            rule
+            for rule in rule_set.rules
+            for key, node_rules in wanted.items()
+            if is_prefix(key, rule.key) and _list_node_ids(rule, nodes) <= node_rules.keys()
+        }
+        rules = (rule for node_rules in wanted.values() for rule in _widen_scopes(node_rules, nodes, rule_set.rules))
+        proposals = [Proposal(rule, new_key=True, new_node=True, change_type=True, interpolate=True) for rule in rules]
+        outdated |= {rule for rule in rule_set.rules if any(item.rule.replaces(rule) for item in proposals)}
+        return [*(rule for rule in rule_set.rules if rule not in outdated), *proposals]
+
+    request = ChangeRequest("sync --accept-node", edit, "kept after a restore", ownership=Ownership.TAKE)
+    for error in replace(editor, confirm=_check_nodes_keep_values).change(request).errors:
+        raise error
+
+
+def _check_nodes_keep_values(preview: ChangeResult) -> None:
+    if preview.value_changes:
+        raise AmbiguousError(
+            "the nodes' values cannot be stored as rules without changing another value; no rule was changed",
+            hint="find the blocked overrides with `configdb-sync override list`, and change or remove each of them",
+        )
+
+
+def _list_implied_keys(key: KeyPath) -> list[KeyPath]:
+    """Return the keys that a rule on ``key`` sets too. Of several names for one setting, the first is not listed."""
+    parameters = [(*key[:-1], name) for name in ("ensure", "secret") if key[-1] == "value"]
+    return [*parameters, *(name for name in list_other_names(key) if name > key or key not in list_other_names(name))]
+
+
+def _build_node_rule(data: NodeData, key: KeyPath, editor: OverrideEditor) -> Rule | None:
+    """Return the rule that gives a node its value of a key, or None if the node has no override of the key."""
+    rules = {rule.data_source: rule for rule in iter_keeping_rules(data, [key], editor.now)}
+    for source in filter(rules.__contains__, (*data.hierarchy, *rules)):
+        rule = replace(rules[source], author=editor.author)
+        values = (get_value(document, key) for document in data.kept_values.values())
+        is_everywhere = all(value is ABSENT or is_json_equal(value, rule.target) for value in values)
+        return replace(rule, data_source=None) if is_everywhere else rule
+    return None
+
+
+def _list_node_ids(rule: Rule, nodes: Sequence[NodeData]) -> set[str]:
+    return {data.node.id for data in nodes if is_applicable(data, rule)}
+
+
+def _widen_scopes(
+    node_rules: Mapping[str, Rule | None], nodes: Sequence[NodeData], old_rules: Sequence[Rule]
+) -> Iterator[Rule]:
+    """Yield rules for all nodes or for roles where their nodes agree, so that new nodes get the value too."""
+    groups: dict[Rule, set[str]] = defaultdict(set)
+    for node_id, rule in node_rules.items():
+        if rule is not None:
+            groups[replace(rule, scope=ALL_NODES)].add(node_id)
+    roles = [Scope("role", role) for role in sorted({role for data in nodes for role in data.node.roles})]
+    for template, node_ids in groups.items():
+        old = {rule.scope: rule for rule in old_rules if rule.key == template.key and not rule.scope.is_level}
+        remaining_ids = set(node_ids)
+        for scope in (*old, ALL_NODES, *roles, *(Scope("node", node_id) for node_id in sorted(node_ids))):
+            rule = replace(template, scope=scope, sensitive=any(rule.sensitive for rule in old.values()))
+            if (
+                remaining_ids
+                and (covered_ids := _list_node_ids(rule, nodes)) & remaining_ids
+                and covered_ids <= node_ids
+            ):
+                remaining_ids -= covered_ids
+                yield replace(rule, manager=old[scope].manager) if scope in old else rule

@@ -1,0 +1,71 @@
+"""Find the overrides in a node's files that are newer than a restored backup. See ``render.disputes``."""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from itertools import product
+
+from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import get_value, is_prefix, iter_leaves, overlaps_any
+from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.render.disputes import build_dispute
+from configdb_sync.core.overrides.render.node_data import NodeData
+from configdb_sync.core.overrides.render.rendering import Rendering
+from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
+from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys, is_written_by_deployment
+from configdb_sync.core.sync.attribute.overridden_leaves import replace_leaves
+from configdb_sync.core.sync.read.node import OpenNode
+from configdb_sync.errors import NewerThanBackupError
+
+
+def add_disputes(rendering: Rendering, documents: Mapping[str, NodeValues], stage: Stage | None) -> NodeData:
+    """Return the node's data with a dispute for each key on which its files contradict the backup's ``rendering``."""
+    data, sources = rendering.data, [node_values.source for node_values in documents.values()]
+    # A file that Fuel has just written has no overrides, so it says nothing about them.
+    intact = [source for source in sources if not (stage and is_written_by_deployment(source, stage))]
+    paths = {path for source in intact for path in _iter_newer_leaves(source, rendering)}
+    # A rule is suspended as a whole, so all of its key is kept.
+    paths |= {rule.key for rule in rendering.used_rules if overlaps_any(rule.key, paths)}
+    keys = {path for path in paths if paths.isdisjoint(path[:depth] for depth in range(len(path)))}
+    found = {**rendering.effective, **{source.data_source: source.file_values for source in intact}}
+    for name, key in product(found.keys() - {source.data_source for source in intact}, keys):
+        # Another file, such as globals.yaml, may still have the override that Fuel has just overwritten here.
+        values = [get_value(source.file_values, key) for source in intact if overlaps_any(key, source.marker.keys)]
+        if values and get_value(found[name], key) is not ABSENT:
+            found[name] = replace_leaves(found[name], {key: values[0]}, found[name])
+    disputes = frozenset(build_dispute(key, rendering.used_rules) for key in keys)
+    return replace(data, ledger=replace(data.ledger, disputes=disputes), found=found)
+
+
+def _iter_newer_leaves(source: SourceDocument, rendering: Rendering) -> Iterator[KeyPath]:
+    """Yield the leaves that a sync would change, and whose overrides in the file are not those of the backup."""
+    values, effective = source.file_values, rendering.effective.get(source.data_source, {})
+    synced = [entry for entry in rendering.data.ledger.synced if entry.data_source == source.data_source]
+    same_keys = [key for key, _, digest in synced if digest == compute_digest(get_value(values, key))]
+    newer_keys = [key for key, _, _ in synced if key not in same_keys]
+    newer_keys += [key for key in source.marker.keys if not (source.matches_record and overlaps_any(key, same_keys))]
+    for path in find_changed_paths(dict(values), dict(effective)):
+        for leaf, _ in (pair for side in (values, effective) for pair in iter_leaves(get_value(side, path), path)):
+            is_same = is_json_equal(get_value(values, leaf), get_value(effective, leaf))
+            is_parent = any(isinstance(block := get_value(side, leaf), dict) and block for side in (values, effective))
+            is_known = any(is_prefix(key, leaf) for key in same_keys)
+            if overlaps_any(leaf, newer_keys) and not (is_same or is_parent or is_known):
+                yield leaf
+
+
+def iter_dispute_errors(node: OpenNode, rendering: Rendering) -> Iterator[NewerThanBackupError]:
+    """Yield an error for each of the node's files that keeps a disputed value."""
+    command = f"configdb-sync sync --env {node.options.environment}"
+    for source, path in node.map_sources_to_paths().items():
+        keys = [dispute.key for dispute, sources in rendering.disputes.items() if source in sources]
+        if keys:
+            names = format_masked_keys(keys, node.context.rules.masker)
+            yield NewerThanBackupError(
+                f"the overrides of {names} differ from the restored backup, so the node keeps its values",
+                hint=f"store the nodes' values as rules with `{command} --accept-node`, or write the backup's values"
+                f" with `{command} --accept-configdb`",
+                node=node.id,
+                file=path,
+                data_source=source,
+            )

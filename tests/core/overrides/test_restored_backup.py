@@ -1,0 +1,179 @@
+"""After a restore, a node keeps the overrides that are newer than the backup until the operator chooses."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from configdb_sync.api import REMOVE
+from configdb_sync.basics.common.stages import Stage
+from tests.support.cloud import Cloud
+from tests.support.statuses import assert_all_views_agree
+
+PASSWORD, OPTION = "nova.db_password", "nova.conf:DEFAULT/quota_instances"
+SOURCES = ("astute", "globals", "override/node")
+
+
+@pytest.fixture
+def server() -> str:
+    return "sqlite"
+
+
+def back_up_and_restore(cloud: Cloud, change: Callable[[], object]) -> None:
+    path = cloud.root.with_name("backup.tgz")
+    assert cloud.cli("admin", "backup", path).code == 0
+    change()
+    cloud.sync()
+    assert cloud.cli("admin", "restore", path, "--replace").code == 0
+
+
+def rotate(cloud: Cloud) -> None:
+    cloud.env.overrides.set(PASSWORD, "monday", all_nodes=True)
+    cloud.sync()
+    back_up_and_restore(cloud, lambda: cloud.env.overrides.set(PASSWORD, "tuesday", all_nodes=True))
+
+
+def deploy(cloud: Cloud, *node_ids: int) -> None:
+    """Rewrite Fuel's files before the stages, as a deployment does."""
+    for node_id in node_ids:
+        cloud.rewrite(node_id)
+    for stage in Stage:
+        assert cloud.cli("sync", "--stage", stage.value).code == 0
+        if stage is Stage.PRE:
+            for node_id in (node_id for node_id in node_ids if cloud.path(node_id, "globals").exists()):
+                cloud.write(node_id, "globals", {"verbose": False, "nova": cloud.read(node_id)["nova"]})
+
+
+def read_files(cloud: Cloud) -> dict[tuple[int, str], Any]:
+    return {(node_id, source): cloud.read(node_id, source) for node_id in (1, 2) for source in SOURCES}
+
+
+def read_passwords(cloud: Cloud, *node_ids: int) -> set[str]:
+    return {nova["db_password"] for nova in cloud.read_key("nova", node_ids or (1, 2))}
+
+
+def test_a_rotated_password_survives_a_restore_and_the_next_deployment(cloud: Cloud) -> None:
+    rotate(cloud)
+    content = cloud.path(2).read_bytes()
+    result = cloud.cli("sync")
+    assert (result.code, "differ from the restored backup" in result.out, "tuesday" in result.out) == (3, True, False)
+    assert cloud.path(2).read_bytes() == content
+    deploy(cloud, 1, 2)
+    assert read_passwords(cloud) == {"tuesday"}
+    assert cloud.read_effective(2)["nova"]["db_password"] == "tuesday"
+    status, details = assert_all_views_agree(cloud.env.session, cloud.environment_id)["astute"]
+    assert (status, "restored backup" in details) == ("ERROR", True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("command", "password"),
+    [
+        (("sync", "--accept-node"), "tuesday"),
+        (("sync", "--accept-configdb"), "monday"),
+        (("override", "set", "--all", "--from-file", f"{PASSWORD}=-"), "tuesday"),
+        (("override", "set", "--all", "--from-file", f"{PASSWORD}=-"), "friday"),
+        (("override", "unset", "--all", PASSWORD), "old"),
+    ],
+)
+def test_the_operators_choice_reaches_new_nodes_too(cloud: Cloud, command: tuple[str, ...], password: str) -> None:
+    rotate(cloud)
+    cloud.cli("sync")
+    assert cloud.cli(*command, stdin=password).code == 0
+    cloud.sync()
+    assert read_passwords(cloud) == {password}
+    cloud.add_node(3)
+    deploy(cloud, 1, 2, 3)
+    assert read_passwords(cloud, 1, 2, 3) == {password}
+    assert assert_all_views_agree(cloud.env.session, cloud.environment_id)["astute"][0] == "ACTIVE"
+    cloud.env.overrides.set(PASSWORD, "saturday", all_nodes=True)
+    cloud.sync()
+    assert read_passwords(cloud, 1, 2, 3) == {"saturday"}
+
+
+CHANGES: dict[str, Callable[[Any], object]] = {
+    "changed": lambda rules: rules.set("workers", 9, all_nodes=True),
+    "changed on one node": lambda rules: rules.set("workers", 9, node=2),
+    "removed": lambda rules: rules.unset("workers", all_nodes=True),
+    "added": lambda rules: rules.set(PASSWORD, "tuesday", role="compute"),
+    "key removed": lambda rules: rules.set("nova.port", REMOVE, node=1),
+    "new key": lambda rules: rules.set("extra", {"a": [1], "b": 2}, all_nodes=True, new_key=True),
+    "new key removed": lambda rules: rules.unset("added", all_nodes=True),
+    "option changed": lambda rules: rules.set(OPTION, 30, role="compute"),
+    "option removed": lambda rules: rules.unset(OPTION, role="compute"),
+    "option added": lambda rules: rules.set("nova.conf:neutron/password", "tuesday", role="compute"),
+    "leaf of a mapping": lambda rules: rules.set("limits", {"a": 1, "b": 3}, all_nodes=True),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("choice", ["node", "configdb"])
+@pytest.mark.parametrize("change", CHANGES)
+def test_any_newer_override_is_kept_until_the_operator_chooses(cloud: Cloud, change: str, choice: str) -> None:
+    rules = cloud.env.overrides
+    rules.set_many({"workers": 4, "added": 1, "limits": {"a": 1, "b": 2}}, all_nodes=True, new_key=True)
+    rules.set(OPTION, 20, role="compute")
+    cloud.sync()
+    files = {"configdb": read_files(cloud)}
+    back_up_and_restore(cloud, lambda: CHANGES[change](rules))
+    files["node"] = read_files(cloud)
+    assert cloud.cli("sync").code == 3
+    assert read_files(cloud) == files["node"]
+    deploy(cloud, 1, 2)
+    assert read_files(cloud) == files["node"]
+    result = cloud.cli("sync", f"--accept-{choice}")
+    assert result.code == 0, result.out + result.err
+    assert read_files(cloud) == files[choice]
+    deploy(cloud, 1, 2)
+    cloud.sync()
+    assert read_files(cloud) == files[choice]
+
+
+@pytest.mark.slow
+def test_a_deployment_right_after_the_restore_takes_the_password_from_globals(cloud: Cloud) -> None:
+    for node_id in (1, 2):
+        cloud.write(node_id, "globals", {"verbose": False, "nova": cloud.read(node_id)["nova"]})
+    cloud.sync()
+    rotate(cloud)
+    deploy(cloud, 1, 2)
+    assert read_passwords(cloud) == {cloud.read(2, "globals")["nova"]["db_password"]} == {"tuesday"}
+
+
+@pytest.mark.slow
+def test_the_nodes_values_can_be_accepted_in_the_first_sync(cloud: Cloud) -> None:
+    rotate(cloud)
+    assert cloud.cli("sync", "--accept-node").code == 0
+    assert [(str(item.override.scope), item.override.value) for item in cloud.env.overrides.list()] == [
+        ("all nodes", "tuesday")
+    ]
+    cloud.env.overrides.unset(PASSWORD, all_nodes=True)
+    cloud.sync()
+    assert read_passwords(cloud) == {"old"}
+
+
+@pytest.mark.slow
+def test_a_change_that_was_pending_in_the_backup_is_written(cloud: Cloud) -> None:
+    rules = cloud.env.overrides
+    rules.set(OPTION, 20, role="compute")
+    cloud.sync()
+    rules.set_many({"workers": 4, "nova.conf:DEFAULT/debug": True}, role="compute")
+    rules.unset(OPTION, role="compute")
+    path = cloud.root.with_name("backup.tgz")
+    assert cloud.cli("admin", "backup", path).code == cloud.cli("admin", "restore", path, "--replace").code == 0
+    cloud.sync()
+    assert cloud.read_key("workers") == [2, 4]
+    assert list(cloud.read(2, "override/node")["configuration"]["nova_config"]) == ["DEFAULT/debug"]
+
+
+@pytest.mark.slow
+def test_an_old_dump_in_place_of_a_lost_configdb_is_a_restore_too(cloud: Cloud) -> None:
+    cloud.env.overrides.set(PASSWORD, "monday", all_nodes=True)
+    cloud.sync()
+    dump = cloud.root.with_name("dump")
+    assert cloud.cli("admin", "dump", dump).code == 0
+    cloud.env.overrides.set(PASSWORD, "tuesday", all_nodes=True)
+    cloud.sync()
+    cloud.settings["configdb_database"] = f"sqlite:///{dump}.sqlite"
+    assert (cloud.cli("admin", "load", dump).code, cloud.cli("sync").code) == (0, 3)
+    deploy(cloud, 1, 2)
+    assert read_passwords(cloud) == {"tuesday"}
