@@ -135,8 +135,7 @@ def set_value(
 
     Without --key, the command writes the whole data source.
 
-    Values that you write at a node's level are overwritten by a sync. To change a setting on a node, use `override set`
-    instead.
+    A synced node's values come from its files, and cannot be changed. Use `override set` or `config override` instead.
     """
     raw_result = env.config.set(key=key, value=_read_value(key, value, value_file, type_name), **options)
     return show_raw_change(raw_result, "set", dry_run=options["dry_run"])

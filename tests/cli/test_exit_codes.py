@@ -17,6 +17,7 @@ from tests.support.trees import create_node_trees
 DOCUMENT = ("-r", "globals", "--level", "nodes=1")
 KEY = (*DOCUMENT, "-k", "use_syslog")
 VALUE = (*KEY, "-t", "bool", "-v", "false")
+ROOT_KEY = ("-r", "globals", "-k", "use_syslog")
 TREES = "TREES"
 COMMANDS: dict[str, tuple[str, ...]] = {
     "plan": ("--from", TREES),
@@ -30,8 +31,8 @@ COMMANDS: dict[str, tuple[str, ...]] = {
     "config get": DOCUMENT,
     "config override": (*SKIP_TYPO_CHECKS, *VALUE),
     "config rm-override": KEY,
-    "config set": VALUE,
-    "config del": KEY,
+    "config set": (*SKIP_TYPO_CHECKS, *ROOT_KEY, "-t", "bool", "-v", "false"),
+    "config del": ("-r", "globals", "--all-keys"),
     "override set": ("use_syslog=false", "--all"),
     "override unset": ("use_syslog", "--all"),
     "override clear": ("--yes",),

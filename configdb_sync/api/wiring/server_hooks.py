@@ -12,7 +12,7 @@ from configdb_sync.api.wiring.override_access import build_view, start_finishing
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.jsonvalues import Document, Json
-from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.names import INTERNAL_DATA_SOURCES, LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.connect import open_client
@@ -29,7 +29,14 @@ from configdb_sync.core.overrides.report.results import RawResult
 from configdb_sync.core.overrides.report.warnings import format_warnings
 from configdb_sync.core.overrides.validate.raw_blocks import describe_refusal
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.errors import BusyError, ConfigDBSyncError, StateError, UnavailableError
+from configdb_sync.errors import (
+    BusyError,
+    ConfigDBError,
+    ConfigDBSyncError,
+    EnvironmentMismatchError,
+    StateError,
+    UnavailableError,
+)
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.http.transport import InProcessTransport, WSGIApplication
 from configdb_sync.infrastructure.web.errors import HTTPError
@@ -78,14 +85,18 @@ class SessionHooks:
         """Start to finish the changes that were interrupted, for example when this service was killed."""
         start_finishing_changes(self.session, self.open_client)
 
-    def find_structure_problem(self, environment_id: int) -> str | None:
-        """Return the reason why a synced environment can no longer be synced, and the repair, or None."""
-        try:
-            with self.open_client() as client:
+    def list_synced_sources(self, environment_id: int) -> Collection[str]:
+        """Return the data sources that the nodes use, or none while the environment needs a repair."""
+        with _translate_errors(), self.open_client() as client:
+            try:
                 check_structure(client, environment_id, self.session.settings.levels)
-        except ConfigDBSyncError as error:
-            return str(error)
-        return None
+            except UnavailableError:
+                raise
+            except EnvironmentMismatchError, ConfigDBError:
+                return ()
+            view = build_view(self.session, client, environment_id)
+            sources = {source for data in view.read_nodes(view.inventory.nodes, ()) for source in data.values}
+            return sources | INTERNAL_DATA_SOURCES if view.inventory.nodes else ()
 
     def open_client(self, author: ChangeAuthor | None = None) -> ConfigDBClient:
         """Return a client that bypasses these hooks."""

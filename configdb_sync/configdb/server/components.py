@@ -26,13 +26,13 @@ from configdb_sync.configdb.server.contents import serialize_value
 from configdb_sync.configdb.server.document_paths import UNUSED_ID, is_valid_id, parse_id_or_name
 from configdb_sync.configdb.server.errors import DataConflictError, build_not_found_error, quote_name
 from configdb_sync.configdb.server.key_operations import KEY_OPERATIONS, KeyPaths, serialize_within_limits
-from configdb_sync.configdb.server.locks import run_catalog_transaction
 from configdb_sync.configdb.server.messages import (
     ConfigDBRequest,
     conditional_json_response,
     convert_body,
     no_content_response,
 )
+from configdb_sync.configdb.server.structure import change_structure
 from configdb_sync.infrastructure.store.database import cache_statement
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
@@ -75,7 +75,7 @@ def create_component(request: ConfigDBRequest) -> ApiResponse:
         return _get_component(connection, component_id)
 
     try:
-        return json_response(run_catalog_transaction(request.database, create), 201)
+        return json_response(change_structure(request, create), 201)
     except IntegrityError:
         raise DataConflictError(f"component {quote_name(name)} already exists") from None
 
@@ -102,7 +102,7 @@ def update_component(request: ConfigDBRequest, component_id: int) -> ApiResponse
             _replace_definitions(connection, component_id, [definition.id for definition in body.resource_definitions])
 
     try:
-        run_catalog_transaction(request.database, apply_changes)
+        change_structure(request, apply_changes)
     except IntegrityError:
         raise DataConflictError(
             "another component has this name, or two of the resource definitions have the same name"
@@ -128,7 +128,7 @@ def delete_empty_component(request: ConfigDBRequest, component_id: int) -> ApiRe
             raise DataConflictError(f"component {component_id} still has resource definitions")
         connection.execute(delete(_COMPONENTS).where(_COMPONENTS.c.id == component_id))
 
-    run_catalog_transaction(request.database, delete_if_empty)
+    change_structure(request, delete_if_empty)
     return no_content_response()
 
 
@@ -195,7 +195,7 @@ def create_definition(request: ConfigDBRequest) -> ApiResponse:
         return _build_definition_response(connection.execute(statement.returning(_DEFINITIONS)).one())
 
     try:
-        return json_response(run_catalog_transaction(request.database, create), 201)
+        return json_response(change_structure(request, create), 201)
     except IntegrityError:
         raise _build_definition_conflict_error(body.component_id, str(body.name)) from None
 
@@ -223,7 +223,7 @@ def update_definition(request: ConfigDBRequest, definition_id: int) -> ApiRespon
             connection.execute(update(_DEFINITIONS).where(_DEFINITIONS.c.id == definition_id).values(**column_values))
 
     try:
-        run_catalog_transaction(request.database, apply_changes)
+        change_structure(request, apply_changes)
     except IntegrityError:
         raise _build_definition_conflict_error(column_values.get("component_id"), column_values.get("name")) from None
     return no_content_response()
@@ -248,7 +248,7 @@ def run_key_operation(request: ConfigDBRequest, definition_id: int, operation: s
 
     if operation == "get":
         return json_response(request.query(run_operation))
-    run_catalog_transaction(request.database, update_content)
+    change_structure(request, update_content)
     return no_content_response()
 
 
@@ -285,8 +285,8 @@ def _build_definition_conflict_error(component_id: int | None, name: str | None)
 def _delete_object(request: ConfigDBRequest, table: Table, row_id: int, object_type: str) -> ApiResponse:
     """Delete a row, the rows that depend on it, and any contents that become unused."""
     statement = delete(table).where(table.c.id == row_id)
-    is_deleted = is_valid_id(row_id) and run_catalog_transaction(
-        request.database, lambda connection: connection.execute(statement).rowcount > 0
+    is_deleted = is_valid_id(row_id) and change_structure(
+        request, lambda connection: connection.execute(statement).rowcount > 0
     )
     if not is_deleted:
         raise build_not_found_error(object_type, row_id)

@@ -22,8 +22,8 @@ from configdb_sync.configdb.server.errors import (
     build_not_found_error,
     quote_name,
 )
-from configdb_sync.configdb.server.locks import run_catalog_transaction, run_environment_transaction
 from configdb_sync.configdb.server.messages import ConfigDBRequest, convert_body, no_content_response
+from configdb_sync.configdb.server.structure import change_structure
 from configdb_sync.infrastructure.store.database import cache_statement
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 
@@ -57,7 +57,7 @@ def create_environment(request: ConfigDBRequest) -> ApiResponse:
             connection.execute(insert(_LEVELS).values(environment_id=environment_id, name=name, position=position))
         return get_environment(connection, environment_id)
 
-    return json_response(run_catalog_transaction(request.database, create), 201)
+    return json_response(change_structure(request, create), 201)
 
 
 def show_environment(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
@@ -83,7 +83,7 @@ def update_environment(request: ConfigDBRequest, environment_id: int) -> ApiResp
         if body.hierarchy_levels is not None:
             _replace_levels(connection, environment, body.hierarchy_levels)
 
-    run_environment_transaction(request.database, environment_id, apply_changes)
+    change_structure(request, apply_changes, environment_id)
     if body.hierarchy_levels is not None:
         delete_unused_blocks(request.database)
     return no_content_response()
@@ -96,7 +96,7 @@ def delete_environment(request: ConfigDBRequest, environment_id: int) -> ApiResp
         statement = delete(_ENVIRONMENTS).where(_ENVIRONMENTS.c.id == environment_id)
         return is_valid_id(environment_id) and connection.execute(statement).rowcount == 1
 
-    if not run_environment_transaction(request.database, environment_id, delete_row):
+    if not change_structure(request, delete_row, environment_id):
         raise build_not_found_error("environment", environment_id)
     delete_unused_blocks(request.database)
     return no_content_response()
@@ -129,7 +129,7 @@ def update_level(request: ConfigDBRequest, environment_id: int, level: int | str
         is_at_level = (_DOCUMENTS.c.environment_id == environment_id) & (_DOCUMENTS.c.level == old_level.name)
         connection.execute(update(_DOCUMENTS).where(is_at_level).values(level=new_name))
 
-    run_environment_transaction(request.database, environment_id, rename)
+    change_structure(request, rename, environment_id)
     return no_content_response()
 
 

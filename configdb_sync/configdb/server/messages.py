@@ -111,6 +111,8 @@ class ConfigDBRequest:
     """The run ID to record if the client sends none."""
     synced: SyncedDocument | None = None
     """The document that a third-party client reads or writes instead of the stored one."""
+    list_synced_sources: Callable[[int], Collection[str]] | None = None
+    """For a third-party client, the ``SyncHooks`` method that tells which data sources it must leave in place."""
 
     @property
     def environ(self) -> Environ:

@@ -4,7 +4,7 @@ The server has no knowledge of nodes or rules, so it delegates node lookup and w
 environment that has never been synced behaves as it does in tuning-box.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any, Protocol
 
@@ -26,7 +26,6 @@ from configdb_sync.configdb.server.errors import DataConflictError
 from configdb_sync.configdb.server.messages import ConfigDBRequest, SyncedDocument
 from configdb_sync.configdb.server.routes import ConfigDBRoute
 from configdb_sync.infrastructure.policy.rules import ConfigDBRule
-from configdb_sync.infrastructure.web.responses import report_warnings
 
 _DOCUMENTS = schema.documents
 _DEFINITIONS = schema.resource_definitions
@@ -57,8 +56,8 @@ class SyncHooks(Protocol):
     def open_document(self, location: DocumentLocation, kind: Kind) -> SyncedDocument:
         """Return a document as third-party clients see it."""
 
-    def find_structure_problem(self, environment_id: int) -> str | None:
-        """Return a warning if a synced environment's levels or components would break the next sync."""
+    def list_synced_sources(self, environment_id: int) -> Collection[str]:
+        """Return the data sources that an environment's nodes use. It has none if it needs a repair."""
 
 
 def call_handler(
@@ -67,10 +66,10 @@ def call_handler(
     """Call a route's handler with ``arguments``.
 
     For a third-party request to a synced environment, ``hooks`` resolves the node name in the URL and turns a
-    write into a change of the rules. A change to the levels or components that breaks the next sync gets a warning.
+    write into a change of the rules. A change to the levels or components is checked by ``change_structure``.
     """
     if route.rule is ConfigDBRule.CHANGE_STRUCTURE and not request.is_own_client:
-        return _change_structure(hooks, request, route, arguments)
+        return route.handler(replace(request, list_synced_sources=hooks.list_synced_sources), **arguments)
     return _call_with_resolved_levels(hooks, request, route, arguments)
 
 
@@ -117,42 +116,12 @@ def _call_with_resolved_levels(
                 )
             # The shared run ID shows that the write and its rendering are one change, which has updated the status.
             request = replace(request, default_run=generate_run_id(), synced=hooks.open_document(location, path.kind))
+        elif is_write:
+            raise DataConflictError(
+                "this data source holds the override rules, their history or the state of the syncs; see the rules"
+                " with `configdb-sync override list`"
+            )
     return route.handler(request, **arguments)
-
-
-def _change_structure(
-    hooks: SyncHooks, request: ConfigDBRequest, route: ConfigDBRoute, arguments: Mapping[str, Any]
-) -> Response:
-    """Call a route's handler, and check the synced environments that it has changed."""
-    # A request for a component or a resource definition does not name the environments that it affects.
-    before = request.database.read(_read_synced_structures)
-    response = route.handler(request, **arguments)
-    if before:
-        changed_ids = {row[0] for row in before ^ request.database.read(_read_synced_structures)}
-        report_warnings(response, None, list(filter(None, map(hooks.find_structure_problem, sorted(changed_ids)))))
-    return response
-
-
-def _read_synced_structures(connection: sa.Connection) -> set[tuple[Any, ...]]:
-    """Return the levels and data sources of all synced environments, as rows that start with the environment's ID."""
-    levels, links, components = schema.hierarchy_levels, schema.environment_components, schema.components
-    synced_ids = connection.scalars(
-        sa.select(_DOCUMENTS.c.environment_id)
-        .join(_DEFINITIONS, _DEFINITIONS.c.id == _DOCUMENTS.c.definition_id)
-        .where(_DOCUMENTS.c.level == ROOT[0], _DEFINITIONS.c.name == BOOKKEEPING_DATA_SOURCE)
-    ).all()
-    if not synced_ids:
-        return set()
-    level_query = sa.select(levels.c.environment_id, levels.c.name, levels.c.position).where(
-        levels.c.environment_id.in_(synced_ids)
-    )
-    source_query = (
-        sa.select(links.c.environment_id, components.c.name, _DEFINITIONS.c.name)
-        .join_from(links, components, components.c.id == links.c.component_id)
-        .join(_DEFINITIONS, _DEFINITIONS.c.component_id == components.c.id)
-        .where(links.c.environment_id.in_(synced_ids))
-    )
-    return {tuple(row) for query in (level_query, source_query) for row in connection.execute(query)}
 
 
 def _find_synced_levels(connection: sa.Connection, environment_id: int, level: tuple[str, str]) -> set[tuple[str, str]]:

@@ -194,7 +194,6 @@ CHANGES: dict[str, Callable[[FuelCloud], object]] = {
     "a rule for the node": lambda fuel: fuel.env.overrides.set("nova.port", 3, node=3),
     "a former rule for the node": take_back_own_rule,
     "a raw override": lambda fuel: fuel.env.config.override({"workers": 9}, node=3),
-    "a value in ConfigDB": lambda fuel: fuel.env.config.set("astute", "workers", 4, level="nodes=3"),
     "another tool's override": lambda fuel: fuel.cloud.call_api("PUT", 3, "overrides", {"nova": {"port": 3}}),
     "another tool's value": lambda fuel: fuel.cloud.call_api("PUT", 3, "values", fuel.cloud.read(3) | {"workers": 4}),
     "a killed sync": sync_without_tracking,

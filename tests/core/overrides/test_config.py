@@ -91,9 +91,10 @@ def test_raw_override_of_a_nested_key_in_override_node_copies_the_rest_of_the_bl
 @pytest.mark.slow
 @sqlite_only
 def test_setting_a_value_renders_the_rules_again(cloud: Cloud) -> None:
-    cloud.env.overrides.set("nova.port", 2, all_nodes=True)
-    cloud.env.config.set("astute", "nova.db_password", "new", level="nodes=node-2.example.com")
-    assert cloud.read_effective(2)["nova"] == {"db_password": "new", "port": 2}
+    cloud.env.config.set("astute", "block", {"a": 1, "b": 1}, new_key=True)
+    cloud.env.overrides.set("block.a", 2, all_nodes=True)
+    cloud.env.config.set("astute", "block.b", 3)
+    assert cloud.read_effective(2)["block"] == {"a": 2, "b": 3}
 
 
 @pytest.mark.slow
@@ -101,8 +102,8 @@ def test_setting_a_value_renders_the_rules_again(cloud: Cloud) -> None:
 def test_setting_a_nested_value_copies_the_rest_of_the_inherited_block(cloud: Cloud) -> None:
     config = cloud.env.config
     config.set("astute", "block", {"root": 1}, new_key=True)
-    config.set("astute", "block.own", 2, level="nodes=2", new_key=True)
-    assert config.get("astute", "block", level="nodes=2", kind="values") == {"root": 1, "own": 2}
+    config.set("astute", "block.own", 2, level="nodes=9", new_key=True, new_node=True)
+    assert config.get("astute", "block", level="nodes=9", kind="values") == {"root": 1, "own": 2}
     config.override({"block.root": 9}, node=1)
     config.remove_override("block.root", node=1)
     assert cloud.read_overrides(1) == {}

@@ -68,20 +68,8 @@ CASES = {
     "rm-override": Case(
         "rm-override --node 2 --key debug", f"{NODE}/overrides/keys/delete", [["debug"]], "globals task", override_debug
     ),
-    "set": Case(
-        "set --level nodes=2 --data-source astute --key workers --value 5 --type int",
-        f"{NODE}/values/keys/set",
-        [["workers", 5]],
-        "next sync overwrites",
-    ),
     "set-shadowed": Case(
         "set --data-source astute JSON", f"{ROOT}/values", {"workers": 5}, "more specific level shadows workers"
-    ),
-    "del": Case(
-        "del --level nodes=2 --data-source astute --key workers",
-        f"{NODE}/values/keys/delete",
-        [["workers"]],
-        "next sync overwrites",
     ),
 }
 

@@ -100,14 +100,11 @@ def write_as_another_tool(cloud: Cloud, node_id: int, overrides: dict[str, Any])
 CHANGES: dict[str, Callable[[Cloud], object]] = {
     "rule": lambda cloud: cloud.env.overrides.set("workers", 4, node=2),
     "raw override": lambda cloud: cloud.cli("config", "override", "-r", "astute", "--node", 2, "--set", "workers=4"),
-    "values": lambda cloud: cloud.cli(
-        "config", "set", "-r", "astute", "--level", "nodes=2", "--key", "role", "--type", "str", "-v", "x"
-    ),
     "write by another tool": lambda cloud: write_as_another_tool(cloud, 2, {"workers": 4}),
 }
 
 
-@pytest.mark.sample("rule-sqlite", "raw override-tuning-box", "values-sqlite", "write by another tool-tuning-box")
+@pytest.mark.sample("rule-sqlite", "raw override-tuning-box", "write by another tool-tuning-box")
 @pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
 @pytest.mark.parametrize("change", CHANGES)
 def test_change_in_configdb_is_build_until_the_sync(cloud: Cloud, change: str) -> None:

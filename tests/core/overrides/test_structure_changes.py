@@ -1,4 +1,4 @@
-"""An API request that breaks the next sync gets a warning, and the repair from ``doctor`` works."""
+"""A request that would lose overrides is refused. If the damage exists already, the repair from ``doctor`` works."""
 
 import json
 import re
@@ -10,13 +10,27 @@ import pytest
 
 from configdb_sync.api.wiring.server_hooks import SessionHooks
 from configdb_sync.configdb.server.app import create_app
-from configdb_sync.infrastructure.web.responses import WARNING_HEADER
 from tests.support.cloud import Cloud
 from tests.support.configdb_server import Api
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite"])]
 
 ENV = "/environments/5"
+REVERSIBLE_CHANGES = (
+    ("PUT", ENV, {"hierarchy_levels": ["nodes", "racks"]}),
+    ("PATCH", ENV, {"hierarchy_levels": ["racks", "nodes"]}),
+    ("PUT", f"{ENV}/hierarchy_levels/nodes", {"name": "hosts"}),
+    ("PATCH", ENV, {"components": [1]}),
+    ("PATCH", "/components/2", {"name": "renamed"}),
+    ("PATCH", "/resource_definitions/4", {"name": "renamed"}),
+)
+
+
+@pytest.fixture
+def unguarded_api(cloud: Cloud) -> Iterator[Api]:
+    """A server that accepts every change, as tuning-box and release 0.1.5 do."""
+    with closing(create_app(cloud.env.session.configdb_database_url)) as application:
+        yield Api(application)
 
 
 @pytest.fixture
@@ -39,19 +53,70 @@ def follow_doctor(cloud: Cloud, api: Api) -> str:
     return str(hint)
 
 
-def test_reversible_changes_are_repaired_without_loss(cloud: Cloud, api: Api) -> None:
+def assert_deployment_keeps_the_rule(cloud: Cloud) -> None:
+    for node_id in (1, 2):
+        cloud.rewrite(node_id)
+    assert [cloud.cli("sync", "--stage", stage).code for stage in ("pre", "main", "post")] == [0, 0, 0]
+    assert cloud.read_key("workers") == [4, 4]
+
+
+def test_no_request_can_remove_what_the_overrides_depend_on(cloud: Cloud, api: Api) -> None:
+    api.request_ok("POST", "/components", {"name": "other", "resource_definitions": [{"name": "astute"}]})
+    catalog = [api.get(path).json for path in ("/components", "/environments")]
     for method, path, body in (
-        ("PUT", ENV, {"hierarchy_levels": ["nodes", "racks"]}),
-        ("PATCH", ENV, {"hierarchy_levels": ["racks", "nodes"]}),
-        ("PUT", f"{ENV}/hierarchy_levels/nodes", {"name": "hosts"}),
-        ("PATCH", ENV, {"components": [1]}),
-        ("PATCH", "/components/2", {"name": "renamed"}),
-        ("PATCH", "/resource_definitions/4", {"name": "renamed"}),
+        *REVERSIBLE_CHANGES,
+        ("DELETE", ENV, ...),
+        ("PATCH", ENV, {"hierarchy_levels": []}),
+        ("PATCH", ENV, {"components": [1, 2, 3]}),
+        ("DELETE", "/components/1", ...),
+        ("PATCH", "/components/1", {"resource_definitions": []}),
+        ("PATCH", "/components/3", {"resource_definitions": [{"id": 1}]}),
+        ("PATCH", "/resource_definitions/1", {"component_id": None}),
+        ("POST", "/resource_definitions", {"name": "astute", "component_id": 2}),
+        *(("DELETE", f"/resource_definitions/{definition_id}", ...) for definition_id in range(1, 5)),
     ):
         response = api(method, path, body)
-        assert response.status_code == 204
-        assert follow_doctor(cloud, api).partition("`")[0] in response.headers[WARNING_HEADER]
-    api.request_ok("PATCH", f"{ENV}/hierarchy_levels/nodes", {"name": "hosts"})
+        assert (response.status_code, "node forget --env 5" in response.text) == (409, True), (path, body)
+    for path in ("resources/bookkeeping/overrides", "resources/4/values", "nodes/2/resources/bookkeeping/overrides"):
+        assert api.put(f"{ENV}/{path}", {}).status_code == 409
+    assert [api.get(path).json for path in ("/components", "/environments")] == catalog
+    assert_deployment_keeps_the_rule(cloud)
+
+
+def test_an_environment_can_be_deleted_as_the_refusal_says(cloud: Cloud, api: Api) -> None:
+    for node_id in (1, 2):
+        cloud.remove_node(node_id)
+    (command,) = re.findall(r"`configdb-sync (.*?)`", api("DELETE", ENV).json["msg"])
+    assert cloud.cli(*command.split()).code == 0
+    assert api("DELETE", ENV).status_code == 204
+
+
+def test_a_nodes_values_can_be_uploaded_but_not_changed(cloud: Cloud, api: Api) -> None:
+    url = f"{ENV}/nodes/2/resources/astute/values"
+    values = api.get(url).json
+    for method, path, body in (
+        ("PUT", url, values | {"workers": 9}),
+        ("PUT", url, {}),
+        ("PUT", f"{url}/keys/set", [["nova", "port", 9]]),
+        ("PUT", f"{url}/keys/delete", [["workers"]]),
+        ("PUT", f"{ENV}/nodes/node-2.example.com/resources/globals/values", {"debug": True}),
+    ):
+        response = api(method, path, body)
+        assert (response.status_code, "config override" in response.text) == (409, True), body
+    for command in ("set --key workers --value 9 --type int", "del --key workers"):
+        result = cloud.cli("config", *command.split(), "--level", "nodes=2", "-r", "astute")
+        assert (result.code, "config override" in result.err) == (2, True)
+    # A tool on the node uploads the file, which has the override in it.
+    assert (api.put(url, values).status_code, api.put(url, cloud.read(2)).status_code) == (204, 204)
+    assert api.get(url).json == values
+    assert_deployment_keeps_the_rule(cloud)
+
+
+def test_reversible_changes_are_repaired_without_loss(cloud: Cloud, api: Api, unguarded_api: Api) -> None:
+    for method, path, body in REVERSIBLE_CHANGES:
+        unguarded_api.request_ok(method, path, body)
+        follow_doctor(cloud, api)
+    unguarded_api.request_ok("PATCH", f"{ENV}/hierarchy_levels/nodes", {"name": "hosts"})
     api.request_ok("PATCH", ENV, {"hierarchy_levels": ["hosts", "racks"]})
     follow_doctor(cloud, api)
     assert cloud.cli("doctor").code == 0
@@ -59,9 +124,8 @@ def test_reversible_changes_are_repaired_without_loss(cloud: Cloud, api: Api) ->
 
 
 @pytest.mark.parametrize("levels", [["hosts"], [], None])
-def test_deleted_data_is_uploaded_again(cloud: Cloud, api: Api, levels: list[str] | None) -> None:
-    response = api("DELETE", ENV) if levels is None else api("PATCH", ENV, {"hierarchy_levels": levels})
-    assert (response.status_code, WARNING_HEADER in response.headers) == (204, True)
+def test_deleted_data_is_uploaded_again(cloud: Cloud, api: Api, unguarded_api: Api, levels: list[str] | None) -> None:
+    unguarded_api.request_ok(*(("DELETE", ENV) if levels is None else ("PATCH", ENV, {"hierarchy_levels": levels})))
     if levels is not None:
         follow_doctor(cloud, api)
     assert "--accept-configdb" in follow_doctor(cloud, api)
@@ -72,17 +136,15 @@ def test_deleted_data_is_uploaded_again(cloud: Cloud, api: Api, levels: list[str
     assert cloud.read_key("workers") == [2, 2]
 
 
-def test_only_harmful_changes_get_a_warning(cloud: Cloud, api: Api) -> None:
-    for method, path, body, is_harmful in (
-        ("PUT", ENV, {"hierarchy_levels": ["nodes"]}, False),
-        ("POST", "/components", {"name": "other", "resource_definitions": [{"name": "astute"}]}, False),
-        ("POST", "/environments", {"id": 6, "components": [3], "hierarchy_levels": ["racks"]}, False),
-        ("DELETE", "/environments/6", ..., False),
-        ("PATCH", ENV, {"components": [1, 2, 3]}, True),
-        ("PATCH", ENV, {"components": [1, 2]}, False),
-        ("DELETE", "/resource_definitions/3", ..., False),
+def test_a_tool_can_manage_its_own_data_sources(cloud: Cloud, api: Api) -> None:
+    for method, path, body in (
+        ("PUT", ENV, {"hierarchy_levels": ["nodes"]}),
+        ("POST", "/components", {"name": "other", "resource_definitions": [{"name": "monitoring"}]}),
+        ("POST", "/environments", {"id": 6, "components": [3], "hierarchy_levels": ["racks"]}),
+        ("DELETE", "/environments/6", ...),
+        ("PATCH", ENV, {"components": [1, 2, 3]}),
+        ("PUT", f"{ENV}/nodes/2/resources/monitoring/values", {"port": 1}),
+        ("DELETE", "/components/3", ...),
     ):
-        response = api(method, path, body)
-        assert (response.status_code < 300, WARNING_HEADER in response.headers) == (True, is_harmful), body
-    assert cloud.cli("sync", "--stage", "pre").code == 0
-    assert "backup" in api("DELETE", "/resource_definitions/4").headers[WARNING_HEADER]
+        api.request_ok(method, path, body)
+    assert_deployment_keeps_the_rule(cloud)

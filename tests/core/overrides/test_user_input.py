@@ -123,11 +123,12 @@ def test_ambiguous_value_is_refused(
 
 
 def test_word_in_a_values_document_must_replace_a_boolean(cloud: Cloud) -> None:
-    command = ("config", "set", "--data-source", "astute", "--level", "nodes=8", "--type", "yaml", "--value")
+    command = ("config", "set", "--data-source", "astute", "--type", "yaml", "--value")
+    assert_accepted(cloud.cli(*command, "{text: a, flag: true}"))
     assert_refused(cloud.cli(*command, "no", "--key", "country", "--new-key"), "in quotes")
     assert_refused(cloud.cli(*command, "{text: no, flag: no}"), "in quotes")
     assert_accepted(cloud.cli(*command, "{text: 'no', flag: no}"))
-    assert cloud.read_effective(8) == {"text": "no", "flag": False}
+    assert cloud.env.config.get("astute") == {"text": "no", "flag": False}
 
 
 def test_leading_zero_does_not_change_a_number_or_select_another_node(cloud: Cloud) -> None:

@@ -4,7 +4,11 @@ import json
 from typing import Any
 from unittest import mock
 
+from configdb_sync.api import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.core.inventory.keys import replace_value
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine
 
@@ -44,6 +48,15 @@ def get_values(cli: CommandLine, data_source: str, node_id: str, *, env: int = 5
 
 def get_effective(cli: CommandLine, data_source: str, node_id: str, *, env: int = 5) -> Any:
     return json.loads(run_config(cli, "get", data_source, node_id, "--show-secrets", "--format", "json", env=env))
+
+
+def change_stored_value(
+    cli: CommandLine, data_source: str, node_id: str, key: KeyPath, value: Any, env: int = 5
+) -> None:
+    """Change a node's values as another tool can on tuning-box. ``ABSENT`` deletes a key, or all keys."""
+    with Workspace(cli.state) as workspace, workspace.environment(env).session.open_client() as client:
+        address = (env, (("nodes", node_id),), OverrideStorage.open(client, env).definitions[data_source])
+        client.put_values(*address, replace_value(client.get_values(*address), key, value) if key else {})
 
 
 def delete_local_records(cli: CommandLine) -> None:

@@ -14,6 +14,7 @@ from configdb_sync.api.wiring.embedded import connect_embedded
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
 from tests.core.sync.helpers import (
+    change_stored_value,
     delete_local_records,
     get_effective,
     get_values,
@@ -673,7 +674,7 @@ def test_level_option_accepts_an_fqdn(cli: CommandLine, nodes_dir: Path) -> None
 def test_external_change_to_values_is_reported_and_replaced(cli: CommandLine, nodes_dir: Path) -> None:
     assert sync(cli, nodes_dir).code == ExitCode.OK
     address = ("--env", 5, "-r", "globals", "--level", "nodes=2", "--key", "use_syslog")
-    assert cli("config", "set", *address, "--type", "bool", "--value", "false").code == 0
+    change_stored_value(cli, "globals", "2", ("use_syslog",), False)
     code, text = sync(cli, nodes_dir)
     assert code == ExitCode.OK
     assert "someone else changed its values" in text

@@ -254,14 +254,16 @@ def test_changed_level_template_is_rejected(fqdn_scenario: Scenario, command: st
 
 @pytest.mark.slow
 def test_level_template_can_be_changed_explicitly(fqdn_scenario: Scenario) -> None:
-    """After the recorded templates are deleted, the overrides at the old levels are reported as orphaned."""
+    """The recorded templates cannot be deleted while a raw override needs them."""
     fqdn_scenario.override_use_syslog("2")
-    fqdn_scenario("config", "del", "--env", 5, "-r", "bookkeeping", "--key", "levels")
+    command = ("config", "del", "--env", 5, "-r", "bookkeeping", "--key", "levels")
+    assert "rm-override" in fqdn_scenario(*command, code=ExitCode.USAGE).err
+    fqdn_scenario("override", "set", "use_syslog=false", "--node", 2)
+    fqdn_scenario("config", "rm-override", "--node", 2, "--key", "use_syslog")
+    fqdn_scenario(*command)
     fqdn_scenario.levels = "nodes=%{uid}"
     fqdn_scenario.sync()
-    (warning,) = fqdn_scenario.plan()["warnings"]
-    assert warning["kind"] == "orphaned"
-    assert format_fqdn("2") in warning["message"]
+    assert "use_syslog: false" in fqdn_scenario.read_globals("2")
     assert "at /nodes/2/" in fqdn_scenario.override_use_syslog(format_fqdn("2")).out
 
 

@@ -41,7 +41,7 @@ from tests.core.sync.editing import (
     reverse_blocks,
 )
 from tests.core.sync.fingerprint_audit import audit_skipped_nodes
-from tests.core.sync.helpers import delete_local_records
+from tests.core.sync.helpers import change_stored_value, delete_local_records
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result, create_command_line
 from tests.support.processes import fork, wait_for_child
 from tests.support.statuses import assert_all_views_agree
@@ -494,8 +494,7 @@ class SyncMachine(RuleBasedStateMachine):
         if not own_values or (key is not None and get_value(own_values, parse_key(key)) is ABSENT):
             return
         file_values = NodeText(path.read_text()).values
-        selection = ("--all-keys",) if key is None else ("--key", key)
-        assert has_succeeded(self.command_line("config", "del", *self.get_address_options(node, source), *selection))
+        change_stored_value(self.command_line, source, node, parse_key(key) if key else (), ABSENT, self.env[node])
         if loses_records:
             self.lose_records()
             self.sync()

@@ -220,17 +220,16 @@ class RawEditor(RawDocuments):
             edit.apply(raw[edit.address].content if edit.address in raw else self.read(edit.address, edit.kind))
             for edit in edits
         ]
-        plain_edits = [result for result in results if result.address not in raw]
         sources = {edit.address.data_source for edit in edits}
         if BOOKKEEPING_DATA_SOURCE in sources or BOOKKEEPING_DATA_SOURCE not in editor.storage.definitions:
             check_reason(request.reason)
-            for result in () if editor.is_dry_run else plain_edits:
+            for result in () if editor.is_dry_run else results:
                 changes.apply_edit(editor.storage.client, result, request.reason)
             node_ids = frozenset(node.id for node in self.find_nodes(edit.address.levels for edit in edits))
             return RawResult(
                 None, (), (), {}, editor.load_masker(NO_RULES), node_ids=node_ids, documents=tuple(results)
             )
-        for result in plain_edits:
+        for result in (result for result in results if result.address not in raw):
             if len(dumps(result.after)) > max(MAX_DOCUMENT_BYTES, len(dumps(result.before))):
                 raise SettingsError(
                     f"the document would be larger than {MAX_DOCUMENT_BYTES >> 20} MiB, the limit for a node's file",
@@ -238,6 +237,8 @@ class RawEditor(RawDocuments):
                 )
             for key in result.changed_keys:
                 check_no_mask(key, get_value(result.after, key))
+        results = [result if result.address in raw else self._keep_node_values(result) for result in results]
+        plain_edits = [result for result in results if result.address not in raw]
 
         def edit_rules(rule_set: RuleSet) -> list[Rule | Proposal]:
             replaced: set[Rule] = set()
@@ -267,6 +268,25 @@ class RawEditor(RawDocuments):
         ]
         change = editor.change(replace(request, edit=edit_rules, values=plain_edits, discarded=discarded))
         return RawResult(**vars(change), documents=tuple(results))
+
+    def _keep_node_values(self, edit: DocumentEdit) -> DocumentEdit:
+        """Raise ``SettingsError`` if an edit changes values that the next sync takes from a node's file again.
+
+        A tool that uploads the file itself sends the overrides in it too. That is accepted, and changes nothing.
+        """
+        source, inventory = edit.address.data_source, self.view.inventory
+        nodes = [node for node in inventory.nodes if node.levels[-1:] == edit.address.levels[-1:]]
+        for data in self.view.read_nodes(nodes if edit.changed_blocks else ()):
+            if source in data.values and data.node.id not in inventory.removed_ids:
+                if not is_json_equal(edit.after, {**edit.before, **data.rendered.get(source, {})}):
+                    raise SettingsError(
+                        f"the values of {source} come from the file on node {data.node.id}, so the next sync would"
+                        " discard this change",
+                        hint=f"use `configdb-sync config override --set KEY=VALUE --node {data.node.id}` or"
+                        " `fuel2 config override` instead",
+                    )
+                return replace(edit, after=edit.before)
+        return edit
 
 
 def check_not_bookkeeping(data_source: str | None) -> None:

@@ -10,7 +10,7 @@ from functools import partial
 from itertools import combinations, product, starmap
 
 from configdb_sync.basics.common.jsonvalues import Json, find_changed_paths, is_json_equal
-from configdb_sync.basics.common.names import LevelPath, format_level_path
+from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath, format_level_path
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client import edits
@@ -140,6 +140,14 @@ def delete_value(
     reason: str | None = None,
 ) -> RawResult:
     """Delete a key from a level's values, or delete all values if ``key`` is None. Raises ``NoSuchKeyError``."""
+    is_dropping_levels = address.data_source == BOOKKEEPING_DATA_SOURCE and not address.levels
+    for rule in documents.rule_set.rules if is_dropping_levels else ():
+        if rule.scope.is_level and rule.scope.levels:
+            raise SettingsError(
+                f"{rule} would no longer reach its nodes if the levels changed",
+                hint="replace each raw override below the root level with a rule, and remove it with the rm-override"
+                " command; `configdb-sync override list` shows them",
+            )
     edit = RawEdit(address, VALUES, lambda document: {} if key is None else edits.remove_key(document, key))
     return documents.write([edit], ChangeRequest("config del", reason=reason))
 

@@ -114,12 +114,9 @@ def iter_node_warnings(before: Documents, rendering: Rendering, reported_rules: 
 def find_value_warnings(
     edits: Iterable[DocumentEdit], rendering: Rendering, masker: Masker
 ) -> Iterator[OverrideWarning]:
-    """Yield warnings if edited values are hidden from a node, or will be replaced by the next sync."""
+    """Yield warnings if edited values are hidden from a node."""
     for edit in edits:
         source = edit.address.data_source
-        if edit.address.levels[-1:] == rendering.data.node.levels[-1:]:
-            message = "the next sync overwrites this edit with the values from the node's file"
-            yield OverrideWarning(WarningKind.NO_EFFECT, (), message)
         values = {key: value for key in edit.changed_keys if (value := get_value(edit.after, key)) is not ABSENT}
         document = rendering.effective.get(source, {})
         if keys := [

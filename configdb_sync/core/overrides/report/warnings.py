@@ -68,7 +68,6 @@ class WarningKind(StrEnum):
     OPTION_VALUE = "option-value"
     ORPHANED = "orphaned"
     ROLE_MISMATCH = "role-mismatch"
-    NO_EFFECT = "no-effect"
 
 
 @dataclass(frozen=True)
