@@ -273,6 +273,17 @@ def test_stale_document_is_recognized_after_another_write(tool: Tool, between: d
 
 
 @both_servers
+def test_stale_document_is_recognized_if_the_rotation_followed_its_removal(tool: Tool) -> None:
+    for document in ({"rabbit": OPS}, {}):
+        tool.put(2, document)
+        tool.sync_and_read()
+    change_rabbit_in_fuel(tool.cloud, ROTATED)
+    tool.sync_and_read()
+    tool.put(2, {"rabbit": OPS})
+    assert tool.sync_and_read() == predict_rabbit(2, {"user": "ops"}, ROTATED)
+
+
+@both_servers
 @pytest.mark.parametrize("stale", [RABBIT["password"], "from-rule"])
 def test_stale_block_does_not_bring_back_a_password_that_a_rule_has_replaced(tool: Tool, stale: str) -> None:
     for password in ("from-rule", "rotated-by-rule"):

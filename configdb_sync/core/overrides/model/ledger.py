@@ -90,7 +90,7 @@ class Ledger:
         rendered: The blocks that were rendered from rules, or are about to be written. Every other block was stored by
             another tool, and is left alone until it has been adopted.
         synced: Digests of the overridden keys in the files after the last sync. See ``tracking.pending.digest_files``.
-        retired: The secrets that Fuel has replaced while their blocks were rendered. A tool may have copied them.
+        retired: The secrets that Fuel has replaced since the node first had overrides. A tool may have copied them.
     """
 
     revision: int = 0

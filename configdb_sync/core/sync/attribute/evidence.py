@@ -15,7 +15,7 @@ from configdb_sync.core.sync.attribute.origin import Evidence, RetiredSecret
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_leaves, replace_leaves
 from configdb_sync.core.sync.read.configdb_node import RemoteNode
 
-_NODE_LISTS = frozenset({"nodes", "network_metadata"})
+NODE_LISTS = frozenset({"nodes", "network_metadata"})
 """The blocks to skip when searching for changed secrets.
 
 They contain no secrets and grow with the number of nodes, so comparing them on every node would take quadratic time.
@@ -98,7 +98,7 @@ def _iter_replaced_leaves(
     if source.record is not None:
         # If a sync was killed after its upload, the old values exist only in the sync record.
         old_blocks |= {key: state.node_value for key, state in source.record.overridden.items()}
-    for key in sorted(old_blocks.keys() - _NODE_LISTS):
+    for key in sorted(old_blocks.keys() - NODE_LISTS):
         for path in find_changed_paths(old_blocks[key], values.get(key, ABSENT), (key,)):
             yield path, get_value(old_blocks, path), get_value(values, path)
     for uncertain_key in node_values.unknown_leaves:

@@ -4,8 +4,8 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from itertools import product
 
-from configdb_sync.basics.common.jsonvalues import find_changed_paths, is_json_equal
-from configdb_sync.basics.common.masking import is_secret_path
+from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, is_json_equal
+from configdb_sync.basics.common.masking import Masker, is_secret_path
 from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.data_sources import SUFFIX
@@ -26,6 +26,7 @@ from configdb_sync.core.overrides.render.rendering import Rendering, render
 from configdb_sync.core.overrides.report.warnings import find_changed_lists
 from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
+from configdb_sync.core.sync.attribute.evidence import NODE_LISTS
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_changes
 from configdb_sync.core.sync.attribute.plugin_copies import correct_globals, follow_copies
 from configdb_sync.core.sync.decide.newer_overrides import add_disputes
@@ -81,7 +82,7 @@ def render_rules(
         lists = frozenset(entry for rule in active_rules for entry in find_changed_lists(data, rule, replaced_values))
         data = replace(data, ledger=replace(data.ledger, changed_lists=lists))
     ledger = add_copies_to_ledger(data, replaced_values, records, active_rules)
-    ledger = replace(ledger, retired=ledger.retired.union(_iter_retired_secrets(data, replaced_values)))
+    ledger = replace(ledger, retired=ledger.retired.union(_iter_retired_secrets(data, replaced_values, rules.masker)))
     is_restored = node.supports_writes and any(record.restored for record in node.records.local.values())
     prefers_backup = node.supports_writes and node.options.ambiguity_winner is Accept.CONFIGDB
     if is_restored or prefers_backup:
@@ -92,13 +93,14 @@ def render_rules(
     return rule_set, rendering
 
 
-def _iter_retired_secrets(data: NodeData, stored_values: Documents) -> Iterator[KeyDigest]:
+def _iter_retired_secrets(data: NodeData, stored_values: Documents, masker: Masker) -> Iterator[KeyDigest]:
     """Yield the new entries for ``Ledger.retired``, given the values that this sync is about to replace."""
-    keys = {entry.key for entry in data.ledger.rendered}
-    for source, key in product(stored_values, keys):
+    for source, key in ((source, key) for source, old in stored_values.items() for key in old.keys() - NODE_LISTS):
         old, new = (get_value(documents, (source, key)) for documents in (stored_values, data.values))
         for path in filter(is_secret_path, find_changed_paths(old, new, (key,))):
-            yield KeyDigest(path, source, compute_digest(get_value(old, path[1:])))
+            # A name may be a secret too, and the ledger is not masked.
+            if masker.mask_path(path) == path and all(get_value(side, path[1:]) is not ABSENT for side in (old, new)):
+                yield KeyDigest(path, source, compute_digest(get_value(old, path[1:])))
 
 
 def _may_have_had_overrides(node: OpenNode, ledger: Ledger) -> bool:
