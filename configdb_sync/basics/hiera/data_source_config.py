@@ -4,7 +4,8 @@ Each layout of ``/etc/hiera`` (Fuel 9 or Fuel 10) has its own defaults. They fol
 11.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from fnmatch import fnmatchcase
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.hiera.data_sources import DataSource, find_name_problem, find_path_problem
@@ -127,6 +128,24 @@ def replace_entries(earlier: Sequence[Json], later: Sequence[Json]) -> tuple[Jso
     """
     removed_names = set(map(_parse_name_to_remove, later))
     return combine_entries([entry for entry in earlier if _get_name(entry) in removed_names], later)
+
+
+def keep_entries(earlier: Sequence[Json], later: Sequence[Json], names: Collection[str]) -> tuple[Json, ...]:
+    """Return the ``later`` list of entries, without its changes that would take the data sources ``names`` away.
+
+    >>> keep_entries(["a=x", "b", "d/*"], ["a=y", "c", "-e"], ["a", "c", "d/1", "e"])
+    ('c', 'a=x', 'd/*')
+    """
+
+    def is_needed(entry: Json) -> bool:
+        return any(fnmatchcase(name, _get_name(entry)) for name in names)
+
+    kept = [entry for entry in earlier if is_needed(entry) and _parse_name_to_remove(entry) is None]
+    kept_names = set(map(_get_name, kept))
+    if all(entry in later for entry in kept) and not any(map(is_needed, filter(_parse_name_to_remove, later))):
+        return tuple(later)
+    others = (entry for entry in later if not (is_needed(entry) and _parse_name_to_remove(entry)))
+    return *(entry for entry in others if _get_name(entry) not in kept_names), *kept
 
 
 def _get_name(entry: Json) -> str:

@@ -108,6 +108,11 @@ def read_remembered_data_sources(bookkeeping: Document) -> list[str]:
     return entries
 
 
+def read_synced_data_sources(bookkeeping: Document) -> tuple[Json, ...]:
+    """Return the entries of the ``data_sources`` setting that the last sync used."""
+    return _parse_index(bookkeeping).data_sources or ()
+
+
 def list_indexed_ids(bookkeeping: Document) -> list[str]:
     """Return the IDs of the nodes in the index."""
     return [node.id for node in _parse_index(bookkeeping).nodes]

@@ -1,13 +1,19 @@
 """The options for a sync run."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 from functools import cached_property
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.basics.hiera.data_source_config import apply_entries, check_entries, combine_entries, replace_entries
+from configdb_sync.basics.hiera.data_source_config import (
+    apply_entries,
+    check_entries,
+    combine_entries,
+    keep_entries,
+    replace_entries,
+)
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, DEFAULT_PARALLEL, Levels
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.errors import SettingsError
@@ -40,6 +46,7 @@ class RunOptions:
         levels: The hierarchy as (level name, template) pairs, from the outermost level to the node level.
         data_sources: Entries to add to the default list of data sources.
         remembers_data_sources: Whether ``data_sources`` was given for this command, so that later syncs must reuse it.
+        requested_data_sources: The entries to remember. Unlike ``data_sources``, they omit those that overrides need.
         parallel: The number of nodes to process concurrently.
         unsafe_share: The fraction of a document's keys, from 0 to 1, that may be removed without approval.
         plan_digest: If set, the sync proceeds only if its plan has this digest.
@@ -52,6 +59,7 @@ class RunOptions:
     levels: Levels = DEFAULT_LEVELS
     data_sources: tuple[Json, ...] = ()
     remembers_data_sources: bool = False
+    requested_data_sources: tuple[Json, ...] = ()
     parallel: int = DEFAULT_PARALLEL
     accept: Accept = Accept.NEITHER
     node_changes: ChangeHandling = ChangeHandling.UPLOAD
@@ -66,12 +74,20 @@ class RunOptions:
         self.addresses.validate()
 
     def with_remembered_data_sources(self, remembered: Sequence[str]) -> RunOptions:
-        """Return the options with the entries that an earlier sync was given, unless this sync has its own.
-
-        Entries that conflict with the settings are dropped, because they must not fail a stage.
-        """
+        """Return the options with the entries that an earlier sync was given, unless this sync has its own."""
         merge = replace_entries if self.remembers_data_sources else combine_entries
-        entries = merge(remembered, self.data_sources)
+        options = self._with_data_sources(merge(remembered, self.data_sources))
+        return replace(options, requested_data_sources=options.data_sources)
+
+    def with_needed_data_sources(self, earlier: Sequence[Json], overridden: Collection[str]) -> RunOptions:
+        """Return the options with the ``earlier`` entries for the data sources whose files still contain overrides.
+
+        Otherwise, Fuel's next deployment would drop these overrides, and no sync could change or revert them.
+        """
+        return self._with_data_sources(keep_entries(earlier, self.data_sources, overridden))
+
+    def _with_data_sources(self, entries: tuple[Json, ...]) -> RunOptions:
+        """Entries that conflict with the settings are dropped, because they must not fail a stage."""
         try:
             apply_entries(entries, ())
         except SettingsError:

@@ -22,6 +22,7 @@ from configdb_sync.core.inventory.storage import (
     list_indexed_ids,
     load_inventory,
     read_remembered_data_sources,
+    read_synced_data_sources,
 )
 from configdb_sync.core.overrides.adoption import Adoption, plan_adoption
 from configdb_sync.core.overrides.editor import OverrideEditor
@@ -376,6 +377,10 @@ class Run(RunInputs):
         self.listener.on_start(len(node_ids))
         records = RecordStore(self.database, self.nodes.location, options.environment, self.run_id)
         options = options.with_remembered_data_sources(read_remembered_data_sources(remote.root_bookkeeping))
+        if (earlier := read_synced_data_sources(remote.root_bookkeeping)) != options.data_sources:
+            node_records = (records.load(node_id) for node_id in list_indexed_ids(remote.root_bookkeeping))
+            names = {name for loaded in node_records for name, record in loaded.items() if record.overridden}
+            options = options.with_needed_data_sources(earlier, names)
         now = self.clock.now()
 
         def adopt(rule_set: RuleSet, paths: Sequence[LevelPath] | None) -> Adoption:

@@ -33,10 +33,34 @@ def override_site(cloud: Cloud, entry: str = "site", *, in_fuel: bool = False) -
     return original
 
 
+@pytest.mark.parametrize(
+    ("entry", "new_entries"),
+    [("site", []), ("local=site", []), ("local=site", ["local=other"]), ("site", ["site", "-site", "-astute"])],
+    ids=str,
+)
+def test_file_stays_a_data_source_while_it_has_overrides(
+    empty_cloud: Cloud, entry: str, new_entries: list[str]
+) -> None:
+    cloud = empty_cloud
+    original = override_site(cloud, entry)
+    cloud.env.overrides.set("workers", 4, all_nodes=True)
+    cloud.sync()
+    declare(cloud, *new_entries)
+    for source in ("astute", "site"):
+        cloud.rewrite(1, source)
+    assert [cloud.cli("sync", "--stage", stage).code for stage in ("pre", "main", "post")] == [0, 0, 0]
+    assert (cloud.read(1, "site"), cloud.read(1)["workers"]) == ({"banner": "new"}, 4)
+    cloud.clock.sleep(7200)
+    cloud.sync()
+    assert cloud.path(1, "site").read_bytes() == original
+    cloud.edit(1, "site", "old", "edited")
+    assert "not a data source" in cloud.cli("sync", "--verbose").out
+
+
 @pytest.mark.sample("named-sqlite", "left-hierarchy-sqlite")
-@pytest.mark.parametrize("case", ["named", "plugin-setting", "reformatted", "left-hierarchy"])
-def test_file_is_reported_until_it_is_declared_again(empty_cloud: Cloud, case: str) -> None:
-    cloud, entry, in_fuel = empty_cloud, "local=site" if case == "named" else "site", case == "plugin-setting"
+@pytest.mark.parametrize("case", ["named", "reformatted", "left-hierarchy"])
+def test_file_that_the_plugin_drops_is_reported_until_it_is_declared_again(empty_cloud: Cloud, case: str) -> None:
+    cloud, entry, in_fuel = empty_cloud, "local=site" if case == "named" else "site", True
     original = override_site(cloud, entry, in_fuel=in_fuel)
     declare(cloud, in_fuel=in_fuel)
     if case == "reformatted":
@@ -76,8 +100,8 @@ def test_key_that_no_data_source_can_take_is_rejected(empty_cloud: Cloud, assign
 
 def test_commands_report_the_file_and_stages_pass(empty_cloud: Cloud) -> None:
     cloud = empty_cloud
-    override_site(cloud)
-    declare(cloud)
+    override_site(cloud, in_fuel=True)
+    declare(cloud, in_fuel=True)
     for command in ("override unset banner --all --sync", "plan", "watch", "sync --stage pre", "sync --stage main"):
         result = cloud.cli(*command.split())
         assert "add 'site' to the data_sources setting" in result.out, command

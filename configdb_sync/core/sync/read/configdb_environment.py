@@ -234,7 +234,7 @@ class RemoteEnvironment:
 
         def update(bookkeeping: Document) -> dict[str, Json]:
             if options.remembers_data_sources:
-                bookkeeping = remember_data_sources(bookkeeping, options.data_sources)
+                bookkeeping = remember_data_sources(bookkeeping, options.requested_data_sources)
             bookkeeping = add_to_index(bookkeeping, nodes, options.data_sources, existing_ids)
             return add_plugin_blocks(bookkeeping, plugin_blocks)
 
