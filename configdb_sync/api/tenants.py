@@ -5,6 +5,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -13,6 +14,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
+from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.services import peers
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import publish_all_statuses
@@ -46,6 +48,7 @@ from configdb_sync.tenants.results import (
 from configdb_sync.tenants.rows import ChangeInfo, build_change_info, require_existing_tenant
 from configdb_sync.tenants.tokens import derive_token
 lazy from configdb_sync.api.wiring.outside_changes import track_outside_changes
+lazy from configdb_sync.api.wiring.override_access import lock_for_writing
 lazy from configdb_sync.infrastructure.policy import files, rules
 
 _NO_LIMIT = 10**9
@@ -129,14 +132,15 @@ class Tenants:
     ) -> TenantDeletion:
         """Mark a tenant for deletion.
 
-        The tenant's data sources are no longer synced. The tenant can be recovered until the ``retention`` period ends.
+        The tenant loses its access, and can be recovered until the ``retention`` period ends. Its data sources keep
+        syncing until the purge.
         """
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
             return registry.mark_deleted(self._build_change_info(), tenant_id, retention // timedelta(microseconds=1))
 
     def recover(self, tenant_id: str) -> builtins.list[TenantEnvironment]:
-        """Cancel a tenant's pending deletion, and return the environments where its data will be synced again."""
+        """Cancel a tenant's pending deletion, and return the environments in which it owns data sources."""
         validate_tenant_id(tenant_id)
         with self._open_registry() as registry:
             return [
@@ -241,7 +245,7 @@ class Tenants:
             BusyError: Another process is applying tenant changes to ConfigDB.
         """
         with self._open_registry() as registry, self._session.open_client() as client:
-            return Outbox(registry, lambda: client, self._session.clock, self._session.configdb_database_url).repair()
+            return build_outbox(self._session, registry, lambda: client).repair()
 
     def audit(self, tenant_id: str | None = None, *, limit: int = 50) -> builtins.list[TenantAuditEntry]:
         """Return the newest entries of the audit trail, for one tenant or for all."""
@@ -304,9 +308,7 @@ class Tenants:
     def _apply_queued_changes(self, registry: Registry, client: ConfigDBClient) -> builtins.list[OutboxResult]:
         """Apply the tenant registry's queued changes to ConfigDB."""
         try:
-            return Outbox(
-                registry, lambda: client, self._session.clock, self._session.configdb_database_url
-            ).apply_pending()
+            return build_outbox(self._session, registry, lambda: client).apply_pending()
         except BusyError:
             return []  # Another process is working through the queue, and will apply our entries too.
 
@@ -320,6 +322,18 @@ class Tenants:
             self._update_statuses(registry)
             tenants = registry.list_tenants(None, _NO_LIMIT, recoverable=recoverable).items
         return [build_tenant_info(tenant) for tenant in tenants]
+
+
+def build_outbox(session: Session, registry: Registry, get_client: Callable[[], ConfigDBClient]) -> Outbox:
+    """Return the object that applies the tenant registry's queued changes to ConfigDB."""
+    return Outbox(
+        registry,
+        get_client,
+        session.clock,
+        session.configdb_database_url,
+        lock_environment=partial(lock_for_writing, session),
+        list_deleted_environments=FindingStore(registry.database, session.clock).list_deleted,
+    )
 
 
 def render_policy_sample() -> str:

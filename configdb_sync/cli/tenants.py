@@ -20,7 +20,7 @@ from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.cli.formats import output_option, show_json
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, target_option, with_session
-from configdb_sync.cli.output import show_error, show_message, show_note
+from configdb_sync.cli.output import show_error, show_message
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.errors import ConfigDBError
@@ -257,15 +257,14 @@ def set_metadata(tenants: Tenants, *, tenant: str, metadata: dict[str, str], uns
 def delete_tenant(tenants: Tenants, *, tenant: str, retention: float) -> None:
     """Mark a tenant for deletion.
 
-    The tenant's data sources stop syncing immediately. You can recover the tenant until the retention period ends.
+    The tenant loses its access immediately. Its data sources keep syncing, with their overrides, until the tenant is
+    purged. You can recover the tenant until the retention period ends.
     """
     deletion = tenants.delete(tenant, retention=timedelta(days=retention))
     show_message(f"Marked tenant {tenant!r} for deletion.")
-    _show_environments(deletion.environments, "will stop syncing")
+    _show_environments(deletion.environments, "will be purged, with any overrides")
     deadline = format_time(deletion.recoverable_until)
     show_message(f"To undo this, run `configdb-sync tenant recover {shlex.quote(tenant)}` before {deadline}.")
-    if deletion.warning:
-        show_note(f"Warning: {deletion.warning}.")
 
 
 @tenant_group.command("recover", example="configdb-sync tenant recover acme")
@@ -275,7 +274,7 @@ def recover_tenant(tenants: Tenants, *, tenant: str) -> None:
     """Recover a tenant that is marked for deletion."""
     environments = tenants.recover(tenant)
     show_message(f"Recovered tenant {tenant!r}.")
-    _show_environments(environments, "will sync again")
+    _show_environments(environments, "will be kept")
 
 
 @tenant_group.command("move", example="configdb-sync tenant move acme umbrella --env 1 -r globals -r astute")
@@ -329,7 +328,8 @@ def show_audit_trail(tenants: Tenants, *, tenant: str | None, limit: int, output
 def purge(tenants: Tenants, *, clock_is_right: bool) -> None:
     """Permanently delete tenants whose retention period is over.
 
-    The tenants' data sources are also deleted from ConfigDB. This cannot be undone.
+    The tenants' data sources are also deleted from ConfigDB, and the next sync removes their overrides from the nodes.
+    This cannot be undone.
 
     The retention period is measured with this machine's clock. If the clock is a day or more ahead of the newest audit
     entry, you must add --clock-is-right to confirm that the time is correct.
@@ -426,7 +426,7 @@ def _format_data_sources(data_sources: Sequence[TenantDataSource]) -> list[str]:
 
 
 def _show_environments(environments: Sequence[TenantEnvironment], consequence: str) -> None:
-    """Print a line for each environment, such as "Environment 1: 4 data sources will sync again."."""
+    """Print a line for each environment, such as "Environment 1: 4 data sources will be kept."."""
     for environment in environments:
         data_sources = format_count(environment.data_source_count, "data source")
         show_message(f"Environment {environment.environment}: {data_sources} {consequence}.")
@@ -455,5 +455,5 @@ def _show_configdb_changes_or_raise(results: Sequence[OutboxResult], *, verbose:
             raise ConfigDBError(
                 f"the change is saved, but environment {result.environment} in ConfigDB was not updated:"
                 f" {result.failure}",
-                hint="run `configdb-sync tenant repair` when ConfigDB is available",
+                hint="run `configdb-sync tenant repair` to try again",
             )

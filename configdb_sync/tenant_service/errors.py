@@ -35,7 +35,6 @@ _TRANSLATIONS: dict[type[errors.ConfigDBSyncError], _Translation] = {
     # Operators are redirected instead. Other callers must not learn of the new owner.
     tenant_errors.ResourceMovedError: _Translation(404, NOT_FOUND_MESSAGE),
     tenant_errors.TenantDeletedError: _Translation(410),
-    tenant_errors.OwnerDeletedError: _Translation(409),
     tenant_errors.TenantExistsError: _Translation(409),
     tenant_errors.TooManyTenantsError: _Translation(409),
     tenant_errors.TenantNotDeletedError: _Translation(409),

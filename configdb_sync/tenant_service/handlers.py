@@ -12,7 +12,7 @@ from msgspec import UNSET
 from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, UnavailableError
 from configdb_sync.infrastructure.web.errors import http_error, quote_value
 from configdb_sync.infrastructure.web.requests import Preconditions, compute_body_etag, get_client_address
-from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse, json_response, report_warnings
+from configdb_sync.infrastructure.web.responses import METRICS_CONTENT_TYPE, ApiResponse, json_response
 from configdb_sync.operations.status.gauges import render_gauges
 from configdb_sync.operations.status.publisher import publish_all_statuses
 from configdb_sync.tenant_service import move_xml, representations
@@ -161,17 +161,14 @@ def _check_status_unchanged(body: TenantBody, tenant: Tenant | None) -> None:
 def delete_tenant(request: Request[Query]) -> ApiResponse:
     """Mark a tenant for deletion."""
     reject_body(request)
-    deletion = request.context.registry.mark_deleted(
+    request.context.registry.mark_deleted(
         build_request_change_info(request),
         request.resource.tenant,
         request.context.limits.retention,
         lambda tenant: _check_tenant_preconditions(request.conditions, tenant),
     )
     request.context.worker.wake()
-    response = ApiResponse(204)
-    if deletion.warning:
-        report_warnings(response, None, [deletion.warning])
-    return response
+    return ApiResponse(204)
 
 
 def recover_tenant(request: Request[Query]) -> ApiResponse:

@@ -11,10 +11,10 @@ from wsgiref.types import WSGIApplication
 from configdb_sync.api.admin.serve import ServiceOptions, read_public_credentials, read_token
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.status import decide_statuses
+from configdb_sync.api.tenants import build_outbox
 from configdb_sync.api.wiring.embedded import EMBEDDED
 from configdb_sync.api.wiring.outside_changes import track_outside_changes
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.tls_errors import describe_cause
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
@@ -140,7 +140,7 @@ class TenantService:
             metrics=request_metrics,
             drivers=self.create_driver_chain(registry, client, request_metrics.count_driver_failure),
             documents=documents,
-            worker=OutboxWorker(registry, client, SystemClock(), session.configdb_database_url),
+            worker=OutboxWorker(build_outbox(session, registry, client)),
         )
 
     def add_status_page(self, context: ServiceContext, access: Access) -> ServiceContext:

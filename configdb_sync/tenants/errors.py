@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, StateError
+from configdb_sync.errors import BusyError, SettingsError, StateError
 
 
 class TenantError(SettingsError):
@@ -38,14 +38,6 @@ class ResourceMovedError(TenantError):
 
 class TenantDeletedError(TenantError):
     """The tenant is marked for deletion."""
-
-
-class OwnerDeletedError(ConfigDBSyncError):
-    """A data source must not be written, because its owner is marked for deletion.
-
-    The message names the owner. The status recognizes stored errors by this class's name, to hide the message from a
-    later owner, so renaming the class needs a migration.
-    """
 
 
 class TenantExistsError(TenantError):

@@ -5,7 +5,6 @@ transaction.
 """
 
 import json
-import shlex
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
 
@@ -13,7 +12,6 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import from_microseconds
-from configdb_sync.basics.common.wording import format_names
 from configdb_sync.infrastructure.store.tenant_schema import AUDIT, FORMER_HOMES, HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import (
     ConcurrentPurgeError,
@@ -26,7 +24,6 @@ from configdb_sync.tenants.errors import (
 from configdb_sync.tenants.paths import find_text_problem
 from configdb_sync.tenants.results import TenantDeletion, build_tenant_environment
 from configdb_sync.tenants.rows import (
-    IS_LIVE,
     PURGE,
     EnvironmentHolding,
     RegistryTransaction,
@@ -224,7 +221,7 @@ def mark_deleted(
     retention_microseconds: int,
     check_preconditions: TenantCheck = lambda _: None,
 ) -> TenantDeletion:
-    """Mark a tenant for deletion. It can be recovered until the retention period ends.
+    """Mark a tenant for deletion, which ends its access. It can be recovered until the retention period ends.
 
     Raises ``TenantNotFoundError`` or ``TenantDeletedError``.
     """
@@ -236,31 +233,7 @@ def mark_deleted(
     _update_tenant(transaction, tenant, deleted=transaction.time, purge_after=purge_after)
     transaction.add_audit_entry(tenant_id, "", "delete", data_sources=tenant.counts.size)
     holdings = find_live_holdings(transaction.connection, tenant.number)
-    warning = describe_deletion_risk(tenant_id, [holding.environment for holding in holdings]) if holdings else None
-    return TenantDeletion(list(map(build_tenant_environment, holdings)), from_microseconds(purge_after), warning)
-
-
-def describe_deletion_risk(tenant_id: str, environment_ids: Collection[int]) -> str:
-    """Return a warning about the deployments of a deleted tenant's environments."""
-    tenant = shlex.quote(tenant_id)
-    environments = f"environment{'s' if len(environment_ids) > 1 else ''} {format_names(map(str, environment_ids))}"
-    return (
-        f"tenant {tenant_id!r} is marked for deletion, so Fuel deployments of {environments} will fail if the tenant's"
-        " data sources have overrides or the Hiera backend is enabled. To keep deploying, run"
-        f" `configdb-sync tenant recover {tenant}`, and then `configdb-sync tenant move {tenant} SUCCESSOR` before you"
-        " delete the tenant again"
-    )
-
-
-def list_deleted_owners(connection: Connection) -> list[tuple[int, str]]:
-    """Return an ``(environment ID, tenant ID)`` pair for each environment of each tenant marked for deletion."""
-    statement = (
-        sa.select(HOLDINGS.c.environment, TENANTS.c.id)
-        .join_from(HOLDINGS, TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
-        .where(IS_LIVE, TENANTS.c.deleted.is_not(None))
-        .order_by(HOLDINGS.c.environment, TENANTS.c.id)
-    )
-    return [(row.environment, row.id) for row in connection.execute(statement)]
+    return TenantDeletion(list(map(build_tenant_environment, holdings)), from_microseconds(purge_after))
 
 
 def recover_tenant(transaction: RegistryTransaction, tenant_id: str) -> list[EnvironmentHolding]:

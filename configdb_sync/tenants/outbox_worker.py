@@ -9,21 +9,24 @@ import logging
 import os
 import socket
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from contextlib import AbstractContextManager, ExitStack, closing
 from dataclasses import dataclass, field
+from datetime import timedelta
 from typing import Any
 
 import sqlalchemy as sa
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.clock import Clock, from_microseconds, generate_message_id, to_microseconds
+from configdb_sync.basics.common.stages import Stage
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.server.schema import open_configdb
 from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, UnsupportedError
 from configdb_sync.infrastructure.store.engine import parse_database_url
 from configdb_sync.infrastructure.store.erasure import erase_deleted_rows
 from configdb_sync.infrastructure.store.lease import Lease, process_exists
+from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.infrastructure.store.sqlite_files import has_database
 from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, OUTBOX
 from configdb_sync.tenants.errors import MoveUnsupportedError
@@ -45,6 +48,8 @@ MAX_BACKOFF_SECONDS = 60.0
 PURGE_DELAY_SECONDS = 900.0
 """The time that the service waits between noticing an expired tenant and purging it, on the monotonic clock."""
 MIN_PURGE_CHECKS = 3
+_MAX_DEPLOYMENT_TIME = timedelta(days=1)
+"""How long a purge waits for a deployment's next stage, which never runs if the deployment has failed."""
 
 
 @dataclass
@@ -56,12 +61,16 @@ class Outbox:
     Attributes:
         configdb_database_url: The URL of the embedded ConfigDB's database. If that database exists, a purge also erases
             the deleted rows from its files.
+        lock_environment: Keeps syncs and other changes out of an environment while its data is purged.
+        list_deleted_environments: Returns the IDs of the environments that were deleted in Fuel.
     """
 
     registry: Registry
     get_client: Callable[[], ConfigDBClient]
     clock: Clock
     configdb_database_url: str = field(repr=False)
+    lock_environment: Callable[[int], AbstractContextManager[object]]
+    list_deleted_environments: Callable[[], Collection[int]]
 
     def apply_pending(self) -> list[OutboxResult]:
         """Apply all queued changes to ConfigDB.
@@ -143,15 +152,37 @@ class Outbox:
     def _purge(self, environment_id: int, body: Mapping[str, Any]) -> list[str]:
         """Delete a tenant's data in an environment, erase it from the database files, and return the actions taken."""
         try:
-            actions = purge_definitions(
-                self.get_client(), self.registry.database, environment_id, body, self.clock.now()
-            )
+            with self.lock_environment(environment_id):
+                self._check_not_deploying(environment_id)
+                actions = purge_definitions(
+                    self.get_client(),
+                    self.registry.database,
+                    environment_id,
+                    body,
+                    self.clock.now(),
+                    is_environment_deleted=environment_id in self.list_deleted_environments(),
+                )
         except UnsupportedError:
             # The sync records have already been purged and this entry will not be retried, so erase the rows now.
             self._erase_deleted_rows()
             raise
         self._erase_deleted_rows()
         return actions
+
+    def _check_not_deploying(self, environment_id: int) -> None:
+        """Raise ``BusyError`` between the stages of a deployment.
+
+        Otherwise, Fuel's tasks would combine the reverted values with values that they computed from the overrides.
+        """
+        for run in RunStore(self.registry.database, self.clock).list_recent(environment_id, limit=1):
+            if (
+                run.stage in {Stage.PRE.value, Stage.MAIN.value}
+                and self.clock.now() - run.started < _MAX_DEPLOYMENT_TIME
+            ):
+                raise BusyError(
+                    "the purge waits until Fuel has finished deploying the environment",
+                    hint=f"if the deployment has failed, run `configdb-sync sync --env {environment_id}`",
+                )
 
     def _erase_deleted_rows(self) -> None:
         erase_deleted_rows(self.registry.database)
@@ -275,9 +306,9 @@ def purge_expired_tenants(
 class OutboxWorker:
     """A background thread in the tenant service that purges expired tenants and applies queued changes to ConfigDB."""
 
-    def __init__(self, registry: Registry, client: LazyClient, clock: Clock, configdb_database_url: str) -> None:
-        self._purge_delay = PurgeDelay(clock)
-        self._outbox = Outbox(registry, client, clock, configdb_database_url)
+    def __init__(self, outbox: Outbox) -> None:
+        self._purge_delay = PurgeDelay(outbox.clock)
+        self._outbox = outbox
         self._wake_event = threading.Event()
         threading.Thread(target=self._poll_forever, name="outbox", daemon=True).start()
 

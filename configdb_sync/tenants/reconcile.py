@@ -28,7 +28,7 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import Component, DocumentAddress, StoredEnvironment
 from configdb_sync.core.overrides.store.purge import purge_rules
 from configdb_sync.core.overrides.store.storage import OverrideStorage
-from configdb_sync.core.sync.cleanup.purged_secrets import purge_records
+from configdb_sync.core.sync.cleanup.purged_records import purge_records
 from configdb_sync.errors import SettingsError, UnsupportedError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.erasure import delete_stored_diffs
@@ -127,11 +127,17 @@ def _record_home_tenant(client: ConfigDBClient, owners: DesiredOwners, component
 
 
 def purge_definitions(
-    client: ConfigDBClient, database: Database, environment_id: int, outbox_body: Mapping[str, Any], now: datetime
+    client: ConfigDBClient,
+    database: Database,
+    environment_id: int,
+    outbox_body: Mapping[str, Any],
+    now: datetime,
+    *,
+    is_environment_deleted: bool,
 ) -> list[str]:
     """Delete a purged tenant's rules, resource definitions and component, and return the actions taken.
 
-    This also removes the secrets from the related sync records, and deletes the stored run reports.
+    This also reduces the related sync records, and deletes the stored run reports. Call it under the environment lock.
 
     ConfigDB may have reused a definition's ID for another data source since the purge was queued. A definition is
     therefore deleted only if it still has the expected name and belongs to a tenant's component in this environment.
@@ -140,6 +146,7 @@ def purge_definitions(
         database: The state database.
         outbox_body: The queued purge request. ``tenant`` is the tenant ID, and ``definitions`` is a list of
             ``(ID, name)`` pairs.
+        is_environment_deleted: Whether the environment was deleted in Fuel, so that no node has to be reverted.
     """
     component_name = format_component_name(outbox_body["tenant"], environment_id)
     definitions_by_id = {
@@ -164,7 +171,7 @@ def purge_definitions(
         purged_names_by_id[definition_id] = data_source
     if purged_names_by_id and environment is not None:
         storage, data_sources = OverrideStorage.open(client, environment_id), set(purged_names_by_id.values())
-        purge_records(storage, database, data_sources)
+        purge_records(storage, database, data_sources, is_environment_deleted=is_environment_deleted)
         delete_stored_diffs(database, environment_id, data_sources)
         rule_count = purge_rules(storage, data_sources, now)
         if rule_count:

@@ -110,7 +110,6 @@ class Registry:
     mark_deleted = _wrap_transaction(lifecycle.mark_deleted, "tenant-marked")
     recover = _wrap_transaction(lifecycle.recover_tenant)
     purge = _wrap_transaction(lifecycle.purge_tenant, "tenant-purged")
-    list_deleted_owners = _wrap_query(lifecycle.list_deleted_owners)
     find_expired_tenants = _wrap_query(lifecycle.find_expired_tenants)
 
     find_home_tenant = _wrap_query(ownership.find_home_tenant)

@@ -85,14 +85,12 @@ class TenantDeletion(msgspec.Struct, frozen=True):
     """The result of marking a tenant for deletion.
 
     Attributes:
-        environments: The environments in which the tenant's data sources are no longer synced.
+        environments: The environments in which the tenant owns data sources.
         recoverable_until: The time until which the tenant can be recovered.
-        warning: How the deletion affects Fuel deployments. None if the tenant has no environments.
     """
 
     environments: list[TenantEnvironment]
     recoverable_until: datetime
-    warning: str | None = None
 
 
 class OutboxResult(msgspec.Struct, frozen=True):

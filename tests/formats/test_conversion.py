@@ -115,7 +115,6 @@ def test_open_problems_stay_hidden_from_other_tenants(problems_url, found_by):
     details = {name: text for name, (_, text) in statuses.sources.items()}
     assert details["cluster"] == "nodes 3, 4: cannot be synced"
     assert ("did not find expected node" in details["node"], "uid 7" in details["node"]) == (True, False)
-    assert ("marked for deletion" in details["globals"], "blue" in details["globals"]) == (True, False)
 
 
 @pytest.mark.parametrize("column", ["open_problems.message", "findings.text", "finding_changes.body"])

@@ -10,7 +10,7 @@ class NoOwners:
         """Return the recorded tenant, or else the default."""
         return recorded_tenant or default_tenant
 
-    def check(self, environment: int, data_source: str, home_tenant: str) -> None:
+    def check_name(self, data_source: str) -> None:
         """Allow every data source."""
 
     def register_definitions(self, environment: int, home_tenant: str, definitions: Mapping[str, int]) -> None:

@@ -100,15 +100,15 @@ def test_python_api_returns_values_and_raises_domain_errors(state: SyncedState) 
 def test_delete_and_recover_print_the_affected_environments(state: SyncedState) -> None:
     state.registry.register(create_change_info(), "a", 8, {"astute": None})
     output = state.run("delete", "a").out
-    assert "Environment 7: 3 data sources will stop syncing" in output
-    assert "Environment 8: 1 data source will stop syncing" in output
+    assert "Environment 7: 3 data sources will be purged" in output
+    assert "Environment 8: 1 data source will be purged" in output
     assert "configdb-sync tenant recover a" in output
     _header, row = state.run("list", "--recoverable").out.splitlines()
     tenant_id, data_source_count, *_ = row.split()
     assert (tenant_id, data_source_count) == ("a", "4")
     output = state.run("recover", "a").out
-    assert "Environment 7: 3 data sources will sync again" in output
-    assert "Environment 8: 1 data source will sync again" in output
+    assert "Environment 7: 3 data sources will be kept" in output
+    assert "Environment 8: 1 data source will be kept" in output
 
 
 def test_move_of_an_environment_is_applied_to_configdb(state: SyncedState) -> None:

@@ -83,22 +83,26 @@ def test_moved_data_source_keeps_syncing(cli: CommandLine, cloud_dir: Path, regi
     assert "\ndebug: true" in (cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
 
 
-def test_sync_skips_the_data_sources_of_a_deleted_tenant_and_reports_failure(
-    cli: CommandLine, cloud_dir: Path, registry: Registry
-) -> None:
-    assert sync(cli, cloud_dir) == 0
-    registry.create(create_change_info(), "b")
-    registry.move(create_change_info(), [ResourcePath("admin", ENVIRONMENT_ID, "globals")], "b")
-    assert set_override(cli, "globals", "globals_new=1") == 0
+def test_sync_continues_for_a_deleted_tenant(cli: CommandLine, cloud_dir: Path, registry: Registry) -> None:
+    """A new data source must belong to the deleted tenant too, or the purge would miss it."""
+    assert sync(cli, cloud_dir, "--tenant", "b") == 0
     registry.mark_deleted(create_change_info(), "b", retention_microseconds=10**16)
     assert set_override(cli, "astute", "new=1") == 0
-    result = cli("sync", "--env", ENVIRONMENT_ID, "--from", cloud_dir)
-    assert result.code == ExitCode.PARTIAL
-    assert "tenant 'b', is marked for deletion" in result.out
-    assert "new:" in (cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
-    assert not any("new:" in path.read_text() for path in cloud_dir.glob("node-2/**/globals.yaml"))
-    registry.recover(create_change_info(), "b")
+    (cloud_dir / "node-2/etc/hiera/plugins").mkdir(exist_ok=True)
+    (cloud_dir / "node-2/etc/hiera/plugins/late.yaml").write_text("answer: 42")
     assert sync(cli, cloud_dir) == 0
+    assert "new:" in (cloud_dir / "node-2/etc/fuel/cluster/1/astute.yaml").read_text()
+    assert registry.read_owners(ENVIRONMENT_ID)["plugins/late"].tenant == "b"
+
+
+def test_setting_does_not_return_an_environment_to_its_purged_tenant(
+    cli: CommandLine, cloud_dir: Path, registry: Registry
+) -> None:
+    assert sync(cli, cloud_dir, "--tenant", "a") == 0
+    registry.mark_deleted(build_change_info(SystemClock(), "test", "here"), "a", retention_microseconds=0)
+    assert cli("tenant", "purge").code == 0
+    assert sync(cli, cloud_dir, "--tenant", "a") == 0
+    assert (registry.find_tenant("a"), registry.read_owners(ENVIRONMENT_ID)["astute"].tenant) == (None, "admin")
 
 
 def test_sync_recreates_purged_data_sources(cli: CommandLine, cloud_dir: Path, registry: Registry) -> None:

@@ -32,7 +32,6 @@ from configdb_sync.operations.doctor.structure import check_structure
 from configdb_sync.operations.doctor.sync_settings import check_new_environment, check_synced_environment
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.services import peers
-from configdb_sync.tenants.lifecycle import describe_deletion_risk
 from configdb_sync.tenants.task import TaskOwners
 
 DISCOVERY_TIMEOUT_SECONDS = 5.0
@@ -138,16 +137,12 @@ def _check_configdb(session: Session, environment_id: int | None) -> str:
     # may use the same database.
     verify_database(session.configdb_database_url, CONFIGDB_DATABASE, needs_space=True)
     synced_ids: set[int] = set()
-    deleted_owners: dict[int, str] = {}
     # Errors are ignored here, because the database check has already reported them.
     with suppress(ConfigDBSyncError), closing(session.open_registry()) as registry:
         deleted_ids = FindingStore(registry.database, session.clock).list_deleted()
         synced_ids = RunStore(registry.database, session.clock).list_synced_environments() - deleted_ids.keys()
-        deleted_owners = dict(registry.list_deleted_owners())
     for synced_id in sorted(synced_ids):
         if environment_id in {None, synced_id}:
-            if synced_id in deleted_owners:
-                raise ConfigDBSyncError(describe_deletion_risk(deleted_owners[synced_id], [synced_id]))
             # Each environment can have its own ConfigDB and levels in the Fuel UI.
             environment_session = session if environment_id else session.for_environment(synced_id, offline=True)
             with environment_session.open_client() as client:

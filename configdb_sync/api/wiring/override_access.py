@@ -1,6 +1,6 @@
 """Open an environment's overrides for reading or editing.
 
-These functions use a session to connect to ConfigDB, lock the environment and check tenant ownership.
+These functions use a session to connect to ConfigDB and to lock the environment.
 """
 
 import socket
@@ -26,8 +26,6 @@ from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import lock_environment
 from configdb_sync.infrastructure.store.records import load_edited_keys, load_written_values
-lazy from configdb_sync.tenants.registry import Registry
-lazy from configdb_sync.tenants.task import TaskOwners
 
 
 @contextmanager
@@ -145,8 +143,7 @@ def _build[ViewT: OverrideView](create: Callable[..., ViewT], session: Session, 
 def lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable[[str], None]]:
     """Lock an environment, and yield a function that checks whether a data source may be written.
 
-    The yielded function raises an error if, for example, the lock was lost or the data source's tenant is marked for
-    deletion.
+    The yielded function raises an error if the lock was lost.
     """
     settings = session.settings
     with (
@@ -161,14 +158,4 @@ def lock_for_writing(session: Session, environment_id: int) -> Iterator[Callable
             clock=session.clock,
         ) as lease,
     ):
-        owners = TaskOwners(Registry(database), session.clock, session.author)
-        tenant = owners.get_home_tenant(environment_id, None, settings.tenant)
-
-        def check_writable(data_source: str) -> None:
-            lease.check()
-            try:
-                owners.check(environment_id, data_source, tenant)
-            except ConfigDBSyncError as error:
-                raise error.with_context(data_source=data_source) from None
-
-        yield check_writable
+        yield lambda _data_source: lease.check()

@@ -14,8 +14,8 @@ class Owners(Protocol):
         settings.
         """
 
-    def check(self, environment: int, data_source: str, home_tenant: str) -> None:
-        """Raise ``ConfigDBSyncError`` if the data source's tenant is marked for deletion."""
+    def check_name(self, data_source: str) -> None:
+        """Raise ``ConfigDBSyncError`` if no tenant can own a data source with this name."""
 
     def register_definitions(self, environment: int, home_tenant: str, definitions: Mapping[str, int]) -> None:
         """Register the environment's data sources and its home tenant, which owns new data sources.

@@ -221,7 +221,7 @@ class Run(RunInputs):
         self._store_results(context, progress, node_ids)
         if options.accept is Accept.NODE and context.remote.bookkeeping_id and progress.fatal_error is None:
             try:
-                with self.open_editor(check_writable=context.remote.check_owner_active) as editor:
+                with self.open_editor(check_writable=context.remote.check_name) as editor:
                     accept_disputed_values(editor, node_ids)
             except ConfigDBSyncError as error:
                 progress.stop(error)
@@ -242,7 +242,7 @@ class Run(RunInputs):
             # because this sync renders its own nodes anyway.
             with (
                 nullcontext() if rules.is_converted else self.optional_steps.attempt(Step.UNFINISHED),
-                self.open_editor(check_writable=context.remote.check_owner_active) as editor,
+                self.open_editor(check_writable=context.remote.check_name) as editor,
             ):
                 editor.finish()
             rules.reload(storage)
@@ -250,7 +250,7 @@ class Run(RunInputs):
             # The rollout has just done this, and repeating it for each batch would read all nodes every time.
             is_batch = self.options.is_narrowed and rules.rule_set.rollout_values
             if not is_batch and may_need_update(rules.rule_set, rules.now):
-                with self.open_editor(check_writable=context.remote.check_owner_active) as editor:
+                with self.open_editor(check_writable=context.remote.check_name) as editor:
                     editor.change_holds(HoldRequest(HoldEditor.update))
                 rules.reload(storage)
         if self.journal is not None:
@@ -387,7 +387,7 @@ class Run(RunInputs):
             if is_plan:
                 return plan_adoption(remote.overrides, self._load_inventory(), rule_set, now, paths)
             remote.create_missing(())
-            with self.open_editor(check_writable=remote.check_owner_active) as editor:
+            with self.open_editor(check_writable=remote.check_name) as editor:
                 return editor.store_adoption(paths)
 
         context = RunContext(

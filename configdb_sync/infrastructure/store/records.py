@@ -390,7 +390,7 @@ def mark_records_restored(database: Database, environment_id: int | None = None)
 
     def mark_rows(connection: Connection) -> None:
         condition = sa.true() if environment_id is None else RECORDS.c.environment == environment_id
-        _update_rows(connection, condition, lambda record: replace(record, restored=True))
+        _update_rows(connection, condition, lambda _, record: replace(record, restored=True))
         connection.execute(sa.delete(FINGERPRINTS))
         if environment_id is None:
             connection.execute(sa.delete(LEASES))
@@ -399,17 +399,19 @@ def mark_records_restored(database: Database, environment_id: int | None = None)
 
 
 def update_records(
-    database: Database, environment_id: int, data_sources: Collection[str], update: Callable[[Record], Record]
+    database: Database, environment_id: int, data_sources: Collection[str], update: Callable[[str, Record], Record]
 ) -> None:
-    """Apply ``update`` to every node's sync records for the given data sources, in one transaction."""
+    """Replace the sync records of the given data sources with ``update(node ID, record)``, in one transaction."""
     condition = sa.and_(RECORDS.c.environment == environment_id, RECORDS.c.data_source.in_(list(data_sources)))
     database.write(lambda connection: _update_rows(connection, condition, update))
 
 
-def _update_rows(connection: Connection, condition: sa.ColumnElement[bool], update: Callable[[Record], Record]) -> None:
+def _update_rows(
+    connection: Connection, condition: sa.ColumnElement[bool], update: Callable[[str, Record], Record]
+) -> None:
     for row in connection.execute(sa.select(RECORDS).where(condition).with_for_update()).mappings().all():
         is_same_row = sa.and_(*(column == row[column.name] for column in RECORDS.primary_key))
-        body = encode_record(update(decode_record(row["body"])))
+        body = encode_record(update(row["node"], decode_record(row["body"])))
         connection.execute(sa.update(RECORDS).where(is_same_row).values(body=body))
 
 

@@ -22,7 +22,6 @@ from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, Deployment
 from configdb_sync.infrastructure.store.runs import DIED, RUNNING, Problem, StoredRun
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.operations.findings.model import ERASED_TEXT, HEADLINES, UNCHECKED_TEXT, Finding, FindingKind
-from configdb_sync.tenants.errors import OwnerDeletedError
 from configdb_sync.tenants.status import Status, StatusUpdate, describe_running_sync, join_details, rank_status
 
 STATUS_BY_FINDING: Mapping[FindingKind, Status | None] = {
@@ -234,8 +233,6 @@ def _explain_problem(
 ) -> Iterator[Reason]:
     """Yield the reasons for a node's problem. Only the data source that the message may quote receives the message."""
     text = problem.message
-    if problem.error_kind == OwnerDeletedError.get_kind():
-        text = "not synced, because the owner was marked for deletion"
     if problem.data_source is not None:
         yield Reason(Status.ERROR, text, node_id, [problem.data_source])
         return

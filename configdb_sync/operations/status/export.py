@@ -18,7 +18,6 @@ from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render.single_file import render_single_file
 from configdb_sync.operations.status.views.environments import EnvironmentStatus, EnvironmentSummary, list_environments
-from configdb_sync.tenants.lifecycle import describe_deletion_risk
 from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
 from configdb_sync.tenants.registry import Registry
 
@@ -28,11 +27,10 @@ _NO_LIMIT = 1_000_000
 
 @dataclass(frozen=True)
 class Obstacle:
-    """A reason why an environment's deployments fail or can fail. ``has_failed`` is true if a stage has failed."""
+    """The error that stopped an environment's latest stage."""
 
     environment: int
     description: str
-    has_failed: bool
 
 
 @dataclass(frozen=True)
@@ -69,27 +67,20 @@ class StatusExport:
         """``PARTIAL`` if an environment failed, ``DRIFT`` if there are findings or pending keys, otherwise ``OK``."""
         statuses = {environment.status for environment in self.environments}
         has_failed_run = any(entry.has_failed_run and entry.status != "DELETED" for entry in self.environments)
-        if "ERROR" in statuses or has_failed_run or any(obstacle.has_failed for obstacle in self.obstacles):
+        if "ERROR" in statuses or has_failed_run or self.obstacles:
             return ExitCode.PARTIAL
         has_findings = any(environment.finding_count for environment in self.environments)
         return ExitCode.DRIFT if has_findings or any(keys.pending for keys in self.progress.values()) else ExitCode.OK
 
 
-def _iter_obstacles(registry: Registry, run_store: RunStore) -> Iterator[Obstacle]:
-    """Yield the owners that are marked for deletion, and the errors that stopped the latest stages."""
-    failed_stages = {
-        run.environment: run
-        for environment_id in run_store.list_environments()
-        for run in run_store.list_recent(environment_id, limit=1)
-        if run.stage and run.exit
-    }
-    for environment_id, tenant_id in registry.list_deleted_owners():
-        description = describe_deletion_risk(tenant_id, [environment_id])
-        yield Obstacle(environment_id, description, environment_id in failed_stages)
-    for environment_id, run in failed_stages.items():
-        if error := (run_store.get_report(run.id) or {}).get("json", {}).get("fatal_error"):
-            cause = ConfigDBSyncError(error["message"], error["hint"])
-            yield Obstacle(environment_id, shorten_message(f"the {run.stage} stage failed: {cause}"), has_failed=True)
+def _iter_obstacles(run_store: RunStore) -> Iterator[Obstacle]:
+    """Yield the errors that stopped the latest stages."""
+    for environment_id in run_store.list_environments():
+        for run in run_store.list_recent(environment_id, limit=1):
+            report = run_store.get_report(run.id) if run.stage and run.exit else None
+            if error := (report or {}).get("json", {}).get("fatal_error"):
+                cause = ConfigDBSyncError(error["message"], error["hint"])
+                yield Obstacle(environment_id, shorten_message(f"the {run.stage} stage failed: {cause}"))
 
 
 def build_export(
@@ -109,7 +100,7 @@ def build_export(
     deleted_ids = history.findings.list_deleted()
     obstacles = [
         obstacle
-        for obstacle in _iter_obstacles(registry, history.runs)
+        for obstacle in _iter_obstacles(history.runs)
         if environment_id in {None, obstacle.environment} and obstacle.environment not in deleted_ids
     ]
     if environment_id is not None:

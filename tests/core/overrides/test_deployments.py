@@ -380,13 +380,6 @@ class TestFaults:
         fuel.deploy(force=True)
         assert (fuel.look_up_all("storage.size"), fuel.list_findings()) == ({"big"}, [])
 
-    @pytest.mark.parametrize(("rules", "code"), [({}, ExitCode.OK), ({"workers": 8}, ExitCode.PARTIAL)])
-    def test_deleted_tenant_fails_only_with_overrides(self, fuel: Fuel, rules: dict[str, int], code: ExitCode) -> None:
-        if rules:
-            set_for_an_hour(fuel, rules)
-        assert fuel.cloud.cli("tenant", "delete", "admin").code == ExitCode.OK
-        assert fuel.run_stage("main").code == code
-
     def test_rule_that_cannot_be_written_fails(self, fuel: Fuel, monkeypatch: pytest.MonkeyPatch) -> None:
         def fail(*_: object) -> None:
             raise NodeFileError("the disk is full")

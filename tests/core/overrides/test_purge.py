@@ -1,4 +1,4 @@
-"""After a tenant's purge, no file of the master has its secrets, and the next sync removes its overrides."""
+"""A purge keeps only the values that it takes to revert the nodes, and the next sync reverts them."""
 
 import re
 import sqlite3
@@ -11,11 +11,14 @@ import pytest
 
 from configdb_sync.api import Secret
 from configdb_sync.infrastructure.store import engine
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from tests.core.overrides.commands import delete_and_purge_tenant
 from tests.support.canaries import iter_packed_values
 from tests.support.cloud import Cloud
 
 pytestmark = pytest.mark.slow
+OVERRIDDEN_BLOCKS = {"replaced", "neighbor", "hidden", "rule", "sensitive", "added", "new"}
+"""The canaries in the top-level blocks that the rules have changed, before and after the change."""
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
@@ -53,7 +56,7 @@ def cloud(empty_cloud: Cloud) -> Cloud:
 
 
 @sqlite_only
-def test_purge_leaves_no_secret_in_any_file(cloud: Cloud, tmp_path: Path) -> None:
+def test_purge_leaves_only_the_overridden_blocks(cloud: Cloud, tmp_path: Path) -> None:
     assert len(find_canaries(tmp_path)) == 11
     # A running service keeps the log from being deleted, and version 0.1.0 left deleted rows in the free space.
     with closing(sqlite3.connect(tmp_path / "configdb.sqlite", isolation_level=None)) as service:
@@ -62,7 +65,9 @@ def test_purge_leaves_no_secret_in_any_file(cloud: Cloud, tmp_path: Path) -> Non
         )
         with closing(cloud.env.session.open_database()):
             delete_and_purge_tenant(cloud, "admin")
-            assert find_canaries(tmp_path) == set()
+            assert find_canaries(tmp_path) == OVERRIDDEN_BLOCKS
+    cloud.sync()
+    assert find_canaries(tmp_path).isdisjoint({"rule", "sensitive", "added", "new"})
 
 
 @sqlite_only
@@ -77,7 +82,7 @@ def test_purge_stays_queued_until_the_log_is_erased(
         assert (result.code != 0, "not erased" in result.out + result.err) == (True, True)
         reader.execute("COMMIT")
         assert cloud.cli("tenant", "repair").code == 0
-        assert find_canaries(tmp_path) == set()
+        assert find_canaries(tmp_path) == OVERRIDDEN_BLOCKS
 
 
 @sqlite_only
@@ -89,22 +94,23 @@ def test_every_connection_overwrites_what_it_deletes(empty_cloud: Cloud) -> None
 
 @pytest.mark.sample("sqlite-*", "postgresql-stage0", "tuning-box-stage1")
 @pytest.mark.parametrize("stage", [(), ("--stage", "pre")])
-def test_next_sync_removes_all_overrides_except_those_of_fuels_secrets(cloud: Cloud, stage: tuple[str, ...]) -> None:
+def test_next_sync_removes_all_overrides(cloud: Cloud, stage: tuple[str, ...]) -> None:
     delete_and_purge_tenant(cloud, "admin")
     result = cloud.cli("sync", "--from", cloud.root, *stage)
     assert result.code == 0, result.out + result.err
-    assert cloud.read(1)["nova"] == {"db_password": "CANARY-rule", "unrecognized": "CANARY-neighbor", "port": 1}
+    assert cloud.read(1)["nova"] == {"db_password": "CANARY-replaced", "unrecognized": "CANARY-neighbor", "port": 1}
+    assert cloud.read(1)["motd"] == "CANARY-hidden"
     assert (cloud.read(1)["workers"], cloud.path(1, "override/node").exists()) == (2, False)
     assert cloud.cli("plan", "--exit-code").code == 0
 
 
 @sqlite_only
-def test_purge_with_damaged_rules_takes_every_value_for_a_secret(cloud: Cloud, tmp_path: Path) -> None:
+def test_overrides_are_reverted_after_a_purge_with_damaged_rules(cloud: Cloud, tmp_path: Path) -> None:
     cloud.put_overrides(None, "bookkeeping", {"version": 1})
     delete_and_purge_tenant(cloud, "admin")
-    assert find_canaries(tmp_path) == set()
+    assert find_canaries(tmp_path) == OVERRIDDEN_BLOCKS
     cloud.sync()
-    assert "erased" not in cloud.path(1).read_text()
+    assert cloud.read(1)["nova"]["db_password"] == "CANARY-replaced"
 
 
 @sqlite_only
@@ -113,6 +119,14 @@ def test_purge_erases_rules_that_cannot_be_parsed(cloud: Cloud, tmp_path: Path) 
     document["rules"].append({"key": [], "value": "CANARY-damaged"})
     cloud.put_overrides(None, "bookkeeping", document)
     delete_and_purge_tenant(cloud, "admin")
-    assert find_canaries(tmp_path) == set()
+    assert find_canaries(tmp_path) == OVERRIDDEN_BLOCKS
     cloud.sync()
     assert not cloud.env.overrides.list()
+
+
+@sqlite_only
+def test_purge_leaves_nothing_of_a_removed_node(cloud: Cloud, tmp_path: Path) -> None:
+    with closing(cloud.env.session.open_database()) as database:
+        RemovedNodeStore(database, cloud.environment_id).update(["1"])
+    delete_and_purge_tenant(cloud, "admin")
+    assert find_canaries(tmp_path) == set()

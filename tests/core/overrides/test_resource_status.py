@@ -213,15 +213,6 @@ def test_waiting_change_can_be_moved_and_takes_its_details_along(cloud: Cloud) -
     assert read_statuses(cloud)["astute"] == WAITING
 
 
-def test_successor_does_not_learn_the_name_of_a_deleted_owner(cloud: Cloud) -> None:
-    assert cloud.cli("tenant", "delete", "blue").code == 0
-    cloud.cli("sync")
-    cloud.cli("tenant", "recover", "blue")
-    move(cloud, "blue", "admin", "globals")
-    status, details = read_statuses(cloud)["globals"]
-    assert (status, "blue" in details) == ("ERROR", False)
-
-
 def test_node_that_a_sync_did_not_find_is_mentioned(cloud: Cloud) -> None:
     hidden = (cloud.root / "node-2").rename(cloud.root.with_name("hidden"))
     cloud.sync()
@@ -274,10 +265,11 @@ def test_forgetting_a_node_ends_the_wait_for_it(cloud: Cloud) -> None:
 
 def test_operator_sees_the_failure_of_a_deleted_owners_data(cloud: Cloud) -> None:
     assert cloud.cli("tenant", "delete", "blue").code == 0
+    cloud.path(2, "globals").write_text("debug: [")
     cloud.cli("sync")
     with open_endpoints(cloud.env.session) as (admin, _, _):
         (environment,) = admin.get("/environments").get_json()["environments"]
-        assert (environment["status"], "marked for deletion" in environment["status_details"]) == ("ERROR", True)
+        assert (environment["status"], "globals" in environment["status_details"]) == ("ERROR", True)
     assert read_statuses(cloud) == {"astute": ("ACTIVE", "")}
 
 

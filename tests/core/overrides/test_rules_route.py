@@ -3,7 +3,6 @@
 import itertools
 import threading
 from collections.abc import Iterator
-from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -24,7 +23,7 @@ from tests.support.admin_endpoint import AdminEndpoint, open_admin_endpoint
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
 from tests.support.configdb_server import Api
 from tests.support.manifests import write_modules
-from tests.tenants.support import CHANGE_INFO, Reply
+from tests.tenants.support import Reply
 
 URL = "/environments/5/rules/ansible"
 PORT = {"key": "nova.port", "value": 8, "role": "compute"}
@@ -485,14 +484,10 @@ def test_response_says_that_the_globals_task_must_run(cloud: Cloud, tmp_path: Pa
     assert "must run" not in cloud.cli("override", "unset", "debug", "--node", 2).out
 
 
-def test_write_is_refused_during_a_sync_and_for_a_deleted_tenant(cloud: Cloud, api: AdminEndpoint) -> None:
+def test_write_is_refused_during_a_sync(cloud: Cloud, api: AdminEndpoint) -> None:
     with open_editor(cloud.env.session, ENVIRONMENT_ID):
         reply = put(api, PORT)
     assert (reply.status, "retry-after" in reply.headers) == (409, True)
-    with closing(cloud.env.session.open_registry()) as registry:
-        registry.mark_deleted(CHANGE_INFO, "admin", 10**12)
-    reply = put(api, PORT)
-    assert (reply.status, "marked for deletion" in reply.json["error"]["message"]) == (409, True)
     assert read_rules(cloud).revision == 0
 
 

@@ -1,20 +1,18 @@
 """Rules and raw overrides through the tenant API, the status page and a tenant's life cycle."""
 
 from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from configdb_sync.api.wiring.override_access import open_view
 from configdb_sync.core.overrides.validate.values import Secret
-from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.urls import build_url
 from tests.core.overrides.commands import delete_and_purge_tenant
 from tests.support.cloud import ENVIRONMENT_ID, Cloud
 from tests.support.tenant_urls import build_move_url
-from tests.tenants.support import CHANGE_INFO, Api, run_tenant_service
+from tests.tenants.support import Api, run_tenant_service
 
 pytestmark = pytest.mark.slow
 
@@ -146,23 +144,6 @@ def test_damaged_or_missing_rules_give_a_clear_error(cloud: Cloud, api: Api) -> 
         assert api.get("/status/environments/5").status == 200
 
 
-@sqlite_only
-def test_rules_cannot_be_changed_while_their_tenant_is_marked_for_deletion(cloud: Cloud) -> None:
-    set_rules_and_move_globals_to_other_tenant(cloud)
-    before = list_overrides(cloud)
-    with closing(cloud.env.session.open_registry()) as registry:
-        registry.mark_deleted(CHANGE_INFO, "other", 10**12)
-        with pytest.raises(ConfigDBSyncError, match="marked for deletion"):
-            cloud.env.overrides.set("workers", 5, node=2)
-        with pytest.raises(ConfigDBSyncError, match="marked for deletion"):
-            cloud.env.overrides.unset("banner", node=2)
-        cloud.env.overrides.set("nova.port", 3, node=2)
-        registry.recover(CHANGE_INFO, "other")
-    cloud.sync()
-    assert list_overrides(cloud) == before
-    assert cloud.read(2, "globals") == {"banner": "CANARY-new", "workers": 4, "extra": 1}
-
-
 @pytest.mark.parametrize("server", ["sqlite", "postgresql"])  # tuning-box 0.1.0 cannot move a data source.
 def test_purge_erases_the_rules_of_the_purged_sources(cloud: Cloud) -> None:
     set_rules_and_move_globals_to_other_tenant(cloud)
@@ -170,8 +151,7 @@ def test_purge_erases_the_rules_of_the_purged_sources(cloud: Cloud) -> None:
     assert "CANARY" not in read_rule_versions(cloud) + str(cloud.env.plan())
     cloud.sync()
     assert list_overrides(cloud) == [("rule", "nova.port"), ("rule", "workers")]
-    # Fuel's value of a sensitive key is a secret too, so nothing is left to restore it from.
-    assert cloud.read(2, "globals") == {"banner": "CANARY-new", "workers": 4}
+    assert cloud.read(2, "globals") == {"banner": "plain", "workers": 4}
 
 
 def test_purge_of_the_last_source_erases_all_rules(cloud: Cloud) -> None:
@@ -199,36 +179,10 @@ def test_purge_waits_for_damaged_rules_that_another_tenant_needs(cloud: Cloud) -
 
 
 @sqlite_only
-def test_deleted_tenant_is_reported_although_no_node_has_changed(cloud: Cloud) -> None:
-    set_rules_and_move_globals_to_other_tenant(cloud)
-    cloud.sync()
-    cloud.sync()
-    cloud.cli("tenant", "delete", "other")
-    result = cloud.cli("sync")
-    assert result.code != 0
-    assert "marked for deletion" in result.out
-
-
-@sqlite_only
-def test_deleting_an_owner_warns_and_the_way_out_works(cloud: Cloud, api: Api) -> None:
-    """The API, the command and ``status`` give the same warning."""
-    cloud.cli("override", "set", "workers=4", "--all", "--sync")
+def test_stage_applies_the_rules_of_an_owner_that_the_api_has_deleted(cloud: Cloud, api: Api) -> None:
+    cloud.cli("override", "set", "workers=4", "--all")
     response = api("DELETE", "/v1.0/admin")
-    warning = response.headers["x-configdb-warning"]
-    assert response.status == 204
-    assert "tenant recover admin" in warning
-    assert cloud.cli("sync", "--stage", "pre").code == 3
-    problem, _, _ = warning.partition(". ")
-    status = cloud.command_line("status", "--exit-code")
-    assert status.code == 3
-    assert problem in status.err
-    assert "tenant recover admin" in " ".join(cloud.cli("doctor").out.split())
-    assert problem in cloud.cli("status", "--env", ENVIRONMENT_ID).err
-    cloud.cli("tenant", "recover", "admin")
-    assert problem in cloud.cli("tenant", "delete", "admin").err
-
-    for command in ("recover admin", "create other", "move admin other", "delete admin"):
-        result = cloud.cli("tenant", *command.split())
-        assert (result.code, "Warning" in result.err) == (0, False)
+    assert (response.status, "x-configdb-warning" in response.headers) == (204, False)
+    assert api.put(RULES, json={"overrides": [{"key": "workers", "value": 7, "node": 2}]}).status == 200
     assert cloud.cli("sync", "--stage", "pre").code == 0
-    assert "deletion" not in cloud.cli("status").err
+    assert cloud.read_key("workers") == [4, 7]

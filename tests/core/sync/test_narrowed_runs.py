@@ -46,7 +46,6 @@ FAULTS: dict[str, Callable[[Cloud], object]] = {
     "other levels": lambda cloud: cloud.settings.update(levels="nodes=%{uid}"),
     "lost keys": lambda cloud: cloud.write(1, "astute", {"uid": "1", "fqdn": "node-1.example.com", "deployment_id": 5}),
     "lost rules": lambda cloud: cloud.put_overrides(None, "bookkeeping", {}),
-    "deleted tenant": lambda cloud: cloud.cli("tenant", "delete", "admin"),
 }
 
 

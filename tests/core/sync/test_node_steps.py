@@ -267,21 +267,18 @@ def test_rejected_credentials_stop_the_planning(master: Master) -> None:
     assert isinstance(master.sync().fatal_error, AccessError)
 
 
-class ClosingOwners(NoOwners):
-    """The tenant of ``globals`` is marked for deletion."""
+class StrictOwners(NoOwners):
+    """The registry cannot store the name ``globals``."""
 
-    def check(self, environment: int, data_source: str, home_tenant: str) -> None:
+    def check_name(self, data_source: str) -> None:
         if data_source == "globals":
-            raise ConflictError(f"{home_tenant} of environment {environment} is being deleted")
+            raise ConflictError("the name is invalid")
 
 
-@pytest.mark.parametrize("earlier_syncs", [0, 2])
-def test_data_source_of_a_closing_tenant_is_not_synced(master: Master, earlier_syncs: int) -> None:
-    for _ in range(earlier_syncs):
-        master.sync()
-    master.run_fields["owners"] = ClosingOwners()
+def test_data_source_with_an_invalid_name_is_not_synced(master: Master) -> None:
+    master.run_fields["owners"] = StrictOwners()
     assert list_errors(master.sync()) == [ConflictError]
-    assert ("globals" in master.storage.data_sources) is bool(earlier_syncs)
+    assert "globals" not in master.storage.data_sources
 
 
 def test_plan_masks_the_copy_of_a_secret_from_another_file(master: Master) -> None:

@@ -11,7 +11,6 @@ from configdb_sync.infrastructure.store.runs import Problem
 from configdb_sync.infrastructure.store.sync_states import MatrixInput, SyncMatrix, build_matrix
 from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.status.decision import STATUS_BY_FINDING, EnvironmentFacts, decide_status
-from configdb_sync.tenants.errors import OwnerDeletedError
 from configdb_sync.tenants.status import Status
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -58,13 +57,6 @@ def test_failure_of_a_base_file_that_the_node_never_synced_is_not_quoted() -> No
     matrix = build_matrix(5, MatrixInput({"1": None}, {"1": ("cluster", "node")}, problems, runs=[]), SOURCES)
     sources = decide_status(EnvironmentFacts(matrix, (*SOURCES, "astute")), NOW).sources
     assert sources["node"] == sources["cluster"] == (Status.ERROR, "node 1: cannot be synced")
-
-
-@pytest.mark.parametrize("data_source", ["node", None])
-def test_name_of_a_deleted_owner_is_not_quoted(data_source: str | None) -> None:
-    problem = Problem.from_error(OwnerDeletedError("private", data_source=data_source), 5)
-    sources = decide_status(EnvironmentFacts(build_synced_matrix(problem), SOURCES), NOW).sources
-    assert sources["node"] == (Status.ERROR, "node 1: not synced, because the owner was marked for deletion")
 
 
 def test_failure_of_a_file_without_an_owner_is_not_lost() -> None:

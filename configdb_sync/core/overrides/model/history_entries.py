@@ -208,5 +208,8 @@ class ArchivedChange(Change):
         return [rule for rule in self.rules if rule.action == "set"]
 
 
+PURGE_ACTION = "purge"
+"""The action of the history entry that replaces the changes of a purged tenant."""
+
 FAILURE_ACTION = "failure"
 """The action of the history entry that records a failure."""

@@ -12,15 +12,13 @@ from functools import partial
 
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
 from configdb_sync.core.overrides.model.failures import ChangedValue
-from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
+from configdb_sync.core.overrides.model.history_entries import PURGE_ACTION, ArchivedChange, ArchivedRule, Change
 from configdb_sync.core.overrides.model.holds import Copies
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.render.rendering import find_target_sources
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import ConcurrentChangeError
-
-_ACTION = "purge"
 
 
 def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: datetime) -> int:
@@ -61,7 +59,7 @@ def _purge_rules_document(
         else _without_rules_of_sources(storage, current, sources)
     )
     # Write even if no rule is affected: older versions of the document may have rules that the history has dropped.
-    change = Change(revision=current.revision + 1, action=_ACTION, author="configdb-sync", time=now)
+    change = Change(revision=current.revision + 1, action=PURGE_ACTION, author="configdb-sync", time=now)
     if not storage.write_rules(new_rule_set.apply(change), document, etag, PURGE_COMMENT):
         raise ConcurrentChangeError("the override rules changed during the purge", hint="try again")
     return len(current.rules) - len(new_rule_set.rules)

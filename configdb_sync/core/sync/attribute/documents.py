@@ -85,7 +85,7 @@ def _has_our_overrides(node: OpenNode, node_values: NodeValues) -> bool:
 def _load_document(node: OpenNode, evidence: Evidence, data_source: str, path: str) -> NodeValues | None:
     """Parse a document and derive its base values. Return None if this sync must skip the document."""
     remote = node.remote
-    node.context.remote.check_owner_active(data_source)
+    node.context.remote.check_name(data_source)
     read_error = node.snapshot.find_error(path)
     if read_error is not None:
         raise read_error.detach()

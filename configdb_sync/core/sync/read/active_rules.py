@@ -11,6 +11,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, is_prefix
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.adoption import Adoption
+from configdb_sync.core.overrides.model.history_entries import PURGE_ACTION
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import select_active_rules
@@ -93,6 +94,9 @@ class RunRules:
             for rule in (*rule_set.leaves, *rule_set.former_rules)
             if is_prefix(rule.key, key) and is_json_equal(get_value(rule.target, key[len(rule.key) :]), value)
         ]
+        if not rules:
+            # A purge erases its rules from the history too.
+            return any(change.action == PURGE_ACTION for change in rule_set.history)
         rules_in_use = set(rule_set.list_possible_rules(self.now))
         active_scopes = {rule.scope for rule in rules if rule in rules_in_use}
         return any(rule.scope not in active_scopes for rule in rules)

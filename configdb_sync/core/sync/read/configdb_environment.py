@@ -189,9 +189,9 @@ class RemoteEnvironment:
     def _get_component_name(self, definition: Definition) -> str | None:
         return None if definition.component_id is None else self._component_names.get(definition.component_id)
 
-    def check_owner_active(self, data_source: str) -> None:
-        """Raise ``ConfigDBSyncError`` if the data source's tenant is marked for deletion."""
-        self._owners.check(self._environment_id, data_source, self._tenant)
+    def check_name(self, data_source: str) -> None:
+        """Raise ``ConfigDBSyncError`` if no tenant can own a data source with this name."""
+        self._owners.check_name(data_source)
 
     def register_with_owners(self) -> None:
         """Add the environment's data sources and their default owner (the home tenant) to the tenant registry.
@@ -333,7 +333,7 @@ class RemoteEnvironment:
             missing_sources = [
                 name for name in data_sources if name not in self._definitions and name not in self._creation_errors
             ]
-            missing_sources = [name for name in missing_sources if self._has_active_owner(name)]
+            missing_sources = [name for name in missing_sources if self._is_valid_name(name)]
             if self._environment is None:
                 self._create_environment(missing_sources)
             elif len(self._environment.levels) < len(self._level_names):
@@ -346,13 +346,9 @@ class RemoteEnvironment:
             self.store_secret_fields()
             self.register_with_owners()
 
-    def are_owners_active(self, data_sources: Iterable[str]) -> bool:
-        """Return whether all of the data sources belong to tenants that are not marked for deletion."""
-        return all(self._has_active_owner(name) for name in data_sources)
-
-    def _has_active_owner(self, data_source: str) -> bool:
+    def _is_valid_name(self, data_source: str) -> bool:
         try:
-            self.check_owner_active(data_source)
+            self.check_name(data_source)
         except ConfigDBSyncError:
             return False
         return True

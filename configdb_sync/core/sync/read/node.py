@@ -167,8 +167,7 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
         files_digest = None if fingerprint is None else digest_node_files(context, snapshot)
         if fingerprint is not None and files_digest is not None:
             remote = context.open_remote_node(fingerprint.node.levels)
-            are_owners_active = context.remote.are_owners_active(fingerprint.required_sources)
-            if are_owners_active and remote.compute_fingerprint_state(files_digest) == fingerprint.state:
+            if remote.compute_fingerprint_state(files_digest) == fingerprint.state:
                 return _plan_unchanged_node(context, node_id, fingerprint)
 
     # Include unreadable files. Treating them as missing would delete their values from ConfigDB.

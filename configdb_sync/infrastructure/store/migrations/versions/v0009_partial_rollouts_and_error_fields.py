@@ -70,12 +70,11 @@ def _convert_journal(body: bytes, _row: sa.Row[Any]) -> dict[str, Any] | None:
 
 
 def _parse_problem(message: str, row: sa.Row[Any]) -> dict[str, Any]:
-    """Return the ``file`` and ``error_kind`` of a problem or a ``node-failed`` finding, as far as they are known."""
+    """Return the ``file`` of a problem or a ``node-failed`` finding, if it is known."""
     # The failure of a whole node was hidden from other tenants if it named a base file anywhere in its message.
     base_files = [name for name in ("astute.yaml", "node.yaml", "cluster.yaml") if name in message]
     files = base_files if base_files and not row.data_source else re.findall("^file ([^,:…]+)", message)
-    error_kind = "OwnerDeleted" if "the data source's owner, tenant" in message else None
-    return {"file": " and ".join(files) or None, "error_kind": error_kind}
+    return {"file": " and ".join(files) or None}
 
 
 def _convert_finding(text: str, row: sa.Row[Any]) -> None:
