@@ -22,12 +22,12 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.configdb.client.model import VALUES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Selection
-from configdb_sync.core.overrides.model.plugin_secrets import PluginScan, PluginSecrets, read_plugin_blocks
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.model.tenant_secrets import SecretScan, TenantSecrets, read_plugin_blocks
 from configdb_sync.core.overrides.parse.file import OverridesFile
 from configdb_sync.core.overrides.parse.file_apply import ApplyOptions, apply_overrides_file
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments
@@ -41,6 +41,7 @@ from configdb_sync.core.queries.node_values import NodeValuesPage
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern
 from configdb_sync.errors import UnknownNameError
+from configdb_sync.infrastructure.store.records import load_added_keys
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.status.parameters import LookupQuery
@@ -56,7 +57,7 @@ class _StoredSecrets:
 
     revisions: dict[int, str] | None = None
     values: frozenset[str] = field(default=frozenset(), repr=False)
-    plugins: PluginSecrets = field(default_factory=PluginSecrets)
+    for_tenants: TenantSecrets = field(default_factory=TenantSecrets)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
 
@@ -181,16 +182,16 @@ class ServiceApi:
         """Return a document's effective data as a tenant may see it, with all secrets masked.
 
         Every secret is replaced with the same placeholder. A value is also masked if it repeats a secret from another
-        document in the environment, or this service's own password. Free text from other plugins counts as secret.
+        document in the environment, or this service's own password. Text that Fuel did not write counts as secret.
         """
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         masker = self.load_masker(address.env, address.levels).with_secrets_in([effective, self.session.settings.login])
-        secret_values, plugin_secrets = self._find_stored_secrets(address.env)
-        masker = plugin_secrets.extend_masker(masker.with_secrets(values=secret_values), address.data_source, effective)
+        secret_values, tenant_secrets = self._find_stored_secrets(address.env)
+        masker = tenant_secrets.extend_masker(masker.with_secrets(values=secret_values), address.data_source, effective)
         masked_document: Document = erase_digests(masker.mask((), effective))
         return masked_document
 
-    def _find_stored_secrets(self, environment_id: int) -> tuple[frozenset[str], PluginSecrets]:
+    def _find_stored_secrets(self, environment_id: int) -> tuple[frozenset[str], TenantSecrets]:
         """Return the secrets at all levels of an environment. The result is cached until the data changes."""
         secrets = self._secrets_by_environment.setdefault(environment_id, _StoredSecrets())
         with secrets.lock:
@@ -200,18 +201,21 @@ class ServiceApi:
                 inventory = self.load_inventory(environment_id)
                 level_paths = [*(node.levels for node in inventory.nodes), *inventory.vacant_levels]
                 storage = OverrideStorage.open(self.get_client(), environment_id)
-                plugin_scan = PluginScan(read_plugin_blocks(storage.read_bookkeeping()))
+                with closing(self.session.open_database()) as database:
+                    added_keys = load_added_keys(database, environment_id)
+                scan = SecretScan(read_plugin_blocks(storage.read_bookkeeping()), added_keys)
 
                 def scan_documents() -> Iterator[Document]:
                     # Both scans share one pass, so that the documents are neither fetched twice nor kept in memory.
-                    for data_source, kind, document in storage.iter_documents(level_paths):
-                        plugin_scan.add(data_source, kind, document)
+                    for levels, data_source, kind, document in storage.iter_documents(level_paths):
+                        is_from_node = kind == VALUES and len(levels) >= len(inventory.addresses.levels)
+                        scan.add(data_source, document, is_from_node=is_from_node)
                         yield document
 
                 masker = storage.load_masker(self.session.masker, storage.read_rules())
                 secrets.values = masker.with_secrets_in(scan_documents()).secret_values
-                secrets.revisions, secrets.plugins = revisions, plugin_scan.finish()
-            return secrets.values, secrets.plugins
+                secrets.revisions, secrets.for_tenants = revisions, scan.finish()
+            return secrets.values, secrets.for_tenants
 
     def apply_rules(
         self,

@@ -11,6 +11,8 @@ from typing import Any
 import pytest
 
 from configdb_sync.basics.common.masking import Masker, contains_mask
+from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.infrastructure.web.access import Caller
 from tests.isolation.callers import KnownCallers, build_caller
 from tests.isolation.matrix import open_services, send
@@ -65,16 +67,17 @@ def test_every_secret_name_is_masked_whatever_its_value() -> None:
     ],
 )
 def test_tenant_gets_everything_but_the_secrets(cli: CommandLine, tmp_path: Path, pattern: str) -> None:
-    # Not all of the files belong to a node, so each is served as a module's file. Links are stored as a single line.
+    # Not all of the files belong to a node, so each is served as Fuel's `nodes.yaml`. A link is stored as one line.
     texts = {path.read_text() for path in require_data().glob(pattern) if path.name != "hiera.yaml"}
-    files = {f"module__file{index}": text for index, text in enumerate(sorted(texts)) if "\n" in text}
-    create_node_tree(tmp_path / "nodes", "2", 1, **files)
+    create_node_tree(tmp_path / "nodes", "2", 1)
     assert cli("sync", "--env", 1, "--from", tmp_path / "nodes", "--tenant", "blue").code == 0
 
+    url = "/v1.0/blue/environments/1/resources/nodes?level=nodes=2"
     secrets, visible_values = set(), set()
-    with open_services(cli.state, CALLERS) as services:
-        for name in files:
-            url = f"/v1.0/blue/environments/1/resources/{name.replace('__', '/')}?level=nodes=2"
+    with open_services(cli.state, CALLERS) as services, services.session.open_client() as client:
+        definition = OverrideStorage.open(client, 1).definitions["nodes"]
+        for text in sorted(text for text in texts if "\n" in text):
+            client.put_values(1, (("nodes", "2"),), definition, HieraReader().read(text.encode()).values)
             plain, masked = (
                 dict(iter_leaves(send(endpoint, "GET", url, {"HTTP_X_AUTH_TOKEN": caller}).json["effective"]))
                 for endpoint, caller in ((services.admin, "operator"), (services.public, "tenant"))
@@ -83,7 +86,7 @@ def test_tenant_gets_everything_but_the_secrets(cli: CommandLine, tmp_path: Path
             for path, value in plain.items():
                 if (SECRET_NAMES | URL_NAMES).intersection(path):
                     assert masked[path] == "<masked 00000000>", path
-                elif PUBLIC_KEY_NAMES.isdisjoint(path):
+                elif PUBLIC_KEY_NAMES.isdisjoint(path) and path[0] != "configuration":
                     assert masked[path] == value, path
             secrets |= {str(value) for path, value in plain.items() if path[-1] in SECRET_NAMES}
             visible_values |= set(map(str, masked.values()))

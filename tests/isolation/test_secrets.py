@@ -88,7 +88,11 @@ def test_secrets_and_their_copies_are_masked_at_every_level(services: Services, 
     }
     store(services, None, "bookkeeping", **add_secret_fields({}, [("plugin", "declared_by_fuel")]))
     store(services, "3", "globals", ipmi_password="CANARY-three")
-    store(services, None, "astute", plugin=secrets, package="mcollective", users={"CANARY-old": 1, "CANARY-hash": 2})
+    # The keys count as Fuel's own only if a node has them. Any other key would be masked anyway.
+    for node in (None, "3"):
+        store(
+            services, node, "astute", plugin=secrets, package="mcollective", users={"CANARY-old": 1, "CANARY-hash": 2}
+        )
     reply = read(services, f"{ASTUTE}?level={level}")
     document = reply.json["effective"]
     assert b"CANARY" not in reply.body
@@ -165,12 +169,12 @@ def test_secrets_that_were_collected_during_a_sync_are_collected_again(
 ) -> None:
     """If ConfigDB has no revisions, only the sync history shows that the data has changed."""
     monkeypatch.setattr(ConfigDBClient, "get_definition_revisions", lambda *_: None)
-    hiera = create_node_tree(tmp_path / "nodes", "2", 1, override__common=f"copy: {PLUGIN['api']}")
+    hiera = create_node_tree(tmp_path / "nodes", "2", 1, globals=f"copy: {PLUGIN['api']}")
     sync = ("sync", "--env", 1, "--from", tmp_path / "nodes", "--tenant", "blue")
     assert cli(*sync).code == 0
     with (hiera / "astute.yaml").open("a") as astute:
         astute.write(f"array: {PLUGIN}")
-    url, early_replies = NODE_URL.replace("astute", "override/common"), []
+    url, early_replies = NODE_URL.replace("astute", "globals"), []
     with open_services(cli.state, CALLERS) as services:
         # A sync calls this method just before it uploads the values.
         monkeypatch.setattr(
@@ -182,7 +186,8 @@ def test_secrets_that_were_collected_during_a_sync_are_collected_again(
 
 
 def test_copy_of_the_services_own_password_is_masked(services: Services) -> None:
-    store(services, None, "astute", note="log in with CANARY-login")
+    for node in (None, "3"):
+        store(services, node, "astute", note="log in with CANARY-login")
     settings = replace(services.session.settings, login={"OS_PASSWORD": "CANARY-login"})
     with services.session.open_client() as client:
         api = ServiceApi(replace(services.session, settings=settings), lambda: client)

@@ -9,7 +9,7 @@ from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.layouts import NodeFacts, extract_facts
 from configdb_sync.core.inventory.keys import get_value, is_overlapping
-from configdb_sync.core.overrides.model.plugin_secrets import find_plugin_blocks
+from configdb_sync.core.overrides.model.tenant_secrets import find_plugin_blocks
 from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.report.debug_log import log_rule_outcomes

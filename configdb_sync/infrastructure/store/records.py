@@ -443,6 +443,17 @@ def load_edited_keys(database: Database, environment_id: int, node_id: str) -> s
     return {key for record in records.values() for key in record.values_before_edits}
 
 
+def load_added_keys(database: Database, environment_id: int) -> set[tuple[str, KeyPath]]:
+    """Return the data source and the path of each key that a manual edit has added on any node."""
+    query = sa.select(RECORDS.c.data_source, RECORDS.c.body).where(RECORDS.c.environment == environment_id)
+    return {
+        (row.data_source, key)
+        for row in database.read(lambda connection: connection.execute(query).all())
+        for key, value in decode_record(row.body).values_before_edits.items()
+        if value is ABSENT
+    }
+
+
 def load_written_values(database: Database, environment_id: int, node_id: str) -> dict[str, dict[str, JsonOrAbsent]]:
     """Return the overridden top-level values that a sync last wrote to a node's files, by data source."""
     return {

@@ -185,6 +185,16 @@ def test_password_that_fuel_has_taken_over_is_not_reverted(fuel: Fuel) -> None:
     assert fuel.look_up_all(PASSWORD) == {OUR_PASSWORD}
 
 
+def test_manual_edit_can_be_undone_after_the_purge(fuel: Fuel) -> None:
+    fuel.cloud.edit(2, "astute", "mode: local", "mode: edited")
+    run(fuel, "sync")
+    delete_and_wait(fuel)
+    assert purge(fuel).code == 0
+    run(fuel, "sync")
+    run(fuel, "node restore 2 --yes")
+    assert fuel.look_up_all("example.mode") == {"local"}
+
+
 def test_service_purges_without_losing_a_base_value(fuel: Fuel) -> None:
     run(fuel, "tenant delete blue --retention 0")
     with closing(fuel.cloud.env.session.open_registry()) as registry, run_tenant_service(fuel.cloud.command_line.state):

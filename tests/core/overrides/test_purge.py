@@ -17,8 +17,8 @@ from tests.support.canaries import iter_packed_values
 from tests.support.cloud import Cloud
 
 pytestmark = pytest.mark.slow
-OVERRIDDEN_BLOCKS = {"replaced", "neighbor", "hidden", "rule", "sensitive", "added", "new"}
-"""The canaries in the top-level blocks that the rules have changed, before and after the change."""
+NEEDED_TO_REVERT = {"replaced", "neighbor", "hidden", "rule", "sensitive", "added", "new", "edited"}
+"""The canaries in the blocks that the rules have changed, before and after the change, and the one before an edit."""
 sqlite_only = pytest.mark.parametrize("server", ["sqlite"])
 
 
@@ -56,7 +56,7 @@ def cloud(empty_cloud: Cloud) -> Cloud:
 
 
 @sqlite_only
-def test_purge_leaves_only_the_overridden_blocks(cloud: Cloud, tmp_path: Path) -> None:
+def test_purge_leaves_only_what_a_revert_needs(cloud: Cloud, tmp_path: Path) -> None:
     assert len(find_canaries(tmp_path)) == 11
     # A running service keeps the log from being deleted, and version 0.1.0 left deleted rows in the free space.
     with closing(sqlite3.connect(tmp_path / "configdb.sqlite", isolation_level=None)) as service:
@@ -65,7 +65,7 @@ def test_purge_leaves_only_the_overridden_blocks(cloud: Cloud, tmp_path: Path) -
         )
         with closing(cloud.env.session.open_database()):
             delete_and_purge_tenant(cloud, "admin")
-            assert find_canaries(tmp_path) == OVERRIDDEN_BLOCKS
+            assert find_canaries(tmp_path) == NEEDED_TO_REVERT
     cloud.sync()
     assert find_canaries(tmp_path).isdisjoint({"rule", "sensitive", "added", "new"})
 
@@ -82,7 +82,7 @@ def test_purge_stays_queued_until_the_log_is_erased(
         assert (result.code != 0, "not erased" in result.out + result.err) == (True, True)
         reader.execute("COMMIT")
         assert cloud.cli("tenant", "repair").code == 0
-        assert find_canaries(tmp_path) == OVERRIDDEN_BLOCKS
+        assert find_canaries(tmp_path) == NEEDED_TO_REVERT
 
 
 @sqlite_only
@@ -108,7 +108,7 @@ def test_next_sync_removes_all_overrides(cloud: Cloud, stage: tuple[str, ...]) -
 def test_overrides_are_reverted_after_a_purge_with_damaged_rules(cloud: Cloud, tmp_path: Path) -> None:
     cloud.put_overrides(None, "bookkeeping", {"version": 1})
     delete_and_purge_tenant(cloud, "admin")
-    assert find_canaries(tmp_path) == OVERRIDDEN_BLOCKS
+    assert find_canaries(tmp_path) == NEEDED_TO_REVERT
     cloud.sync()
     assert cloud.read(1)["nova"]["db_password"] == "CANARY-replaced"
 
@@ -119,7 +119,7 @@ def test_purge_erases_rules_that_cannot_be_parsed(cloud: Cloud, tmp_path: Path) 
     document["rules"].append({"key": [], "value": "CANARY-damaged"})
     cloud.put_overrides(None, "bookkeeping", document)
     delete_and_purge_tenant(cloud, "admin")
-    assert find_canaries(tmp_path) == OVERRIDDEN_BLOCKS
+    assert find_canaries(tmp_path) == NEEDED_TO_REVERT
     cloud.sync()
     assert not cloud.env.overrides.list()
 

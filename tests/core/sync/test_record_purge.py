@@ -19,13 +19,14 @@ def purge(master: Master, *, is_environment_deleted: bool = False) -> None:
     purge_records(master.storage, master.database, ["globals"], is_environment_deleted=is_environment_deleted)
 
 
-def test_value_before_an_edit_is_erased(master: Master) -> None:
+def test_value_before_an_edit_is_kept_while_the_node_exists(master: Master) -> None:
     master.rewrite("globals", db_password="CANARY-before")
     master.sync()
     master.edit("globals", "CANARY-before", "CANARY-after")
     master.sync()
-    assert "CANARY" in dump_record(master)
     purge(master)
+    assert "CANARY" in dump_record(master)
+    purge(master, is_environment_deleted=True)
     assert "CANARY" not in dump_record(master)
 
 

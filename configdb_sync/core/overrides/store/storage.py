@@ -181,7 +181,7 @@ class OverrideStorage:
         """Return the environment's masker, which also masks copies of the secrets that are stored at these levels."""
         if base.show_secrets:
             return base
-        documents = (document for _, _, document in self.iter_documents(level_paths))
+        documents = (document for *_, document in self.iter_documents(level_paths))
         return build_masker(base, self.read_bookkeeping(), rule_set, documents)
 
     def read_bookkeeping(self) -> Document:
@@ -189,14 +189,14 @@ class OverrideStorage:
         bookkeeping_id = self.definitions.get(BOOKKEEPING_DATA_SOURCE)
         return {} if bookkeeping_id is None else self.client.get_values(self.environment_id, (), bookkeeping_id)
 
-    def iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[tuple[str, str, Document]]:
-        """Yield ``(data source, kind, document)`` for the values and overrides at these levels and above them."""
+    def iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[tuple[LevelPath, str, str, Document]]:
+        """Yield ``(level, data source, kind, document)`` for the values and overrides at these levels and above."""
         documents = DocumentCache(self.client, self.environment_id)
         for levels in dict.fromkeys(path[:depth] for path in level_paths for depth in range(len(path) + 1)):
             etags = self.client.get_etags(self.environment_id, levels)
             for name in self.data_sources:
                 for kind in ("values", "overrides"):
-                    yield name, kind, documents.read(levels, self.definitions[name], kind, etags)
+                    yield levels, name, kind, documents.read(levels, self.definitions[name], kind, etags)
 
     def read_rules_document(self) -> tuple[Document, str | None]:
         """Return the rules document and its ETag.

@@ -2,7 +2,7 @@
 
 After the purge, a sync record has the only copy of the base values that the tenant's overrides have replaced. A sync
 also needs the written values, to tell an override from a value that Fuel has set. The record therefore keeps both, even
-if they are secret, until a sync has reverted the node's file.
+if they are secret, until a sync has reverted the node's file. The same goes for the values before manual edits.
 """
 
 from collections.abc import Collection, Iterator
@@ -23,7 +23,7 @@ from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 def purge_records(
     storage: OverrideStorage, database: Database, data_sources: Collection[str], *, is_environment_deleted: bool
 ) -> None:
-    """Erase the values that no sync needs from the sync records of ``data_sources``.
+    """Erase the values in the sync records of ``data_sources``, for the nodes that no longer have their files.
 
     Call this before deleting the rules and the data sources. It is safe to retry after an error.
 
@@ -31,7 +31,6 @@ def purge_records(
         StateError: ConfigDB has the only copy of a base value, so the purge must not continue.
     """
     environment_id = storage.environment_id
-    # No sync will revert the files of these nodes, because Fuel has erased them.
     gone_ids = RemovedNodeStore(database, environment_id).load() | ErasedNodeStore(database, environment_id).load()
     node_ids = [] if is_environment_deleted else list(_iter_unrecorded_nodes(storage, database, data_sources, gone_ids))
     if node_ids:
@@ -43,8 +42,8 @@ def purge_records(
 
     def reduce_record(node_id: str, record: Record) -> Record:
         if is_environment_deleted or node_id in gone_ids:
-            record = replace(record, overridden={}, original_texts={})
-        return replace(record, values_before_edits={})
+            return replace(record, overridden={}, original_texts={}, values_before_edits={})
+        return record
 
     update_records(database, environment_id, data_sources, reduce_record)
 

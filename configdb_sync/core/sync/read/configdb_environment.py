@@ -34,8 +34,8 @@ from configdb_sync.configdb.client.model import (
 )
 from configdb_sync.core.inventory.nodes import Node, get_innermost_value
 from configdb_sync.core.inventory.storage import add_to_index, remember_data_sources
-from configdb_sync.core.overrides.model.plugin_secrets import add_plugin_blocks
 from configdb_sync.core.overrides.model.secrets import add_secret_fields, read_secret_fields
+from configdb_sync.core.overrides.model.tenant_secrets import add_plugin_blocks
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.owners import Owners

@@ -1,11 +1,11 @@
-"""Free text from other plugins is masked for tenants, and Fuel's own data remains readable."""
+"""Text that Fuel did not write is masked for tenants, and Fuel's own data remains readable."""
 
 from typing import Any
 
 import pytest
 
 from configdb_sync.basics.common.masking import Masker, erase_digests
-from configdb_sync.core.overrides.model.plugin_secrets import PluginScan, PluginSecrets
+from configdb_sync.core.overrides.model.tenant_secrets import SecretScan, TenantSecrets
 
 MASK = "<masked 00000000>"
 TOKEN = "7c1e90ab-52d4-f3a8-06be-91d27c44e0f5"
@@ -14,9 +14,9 @@ METADATA = {"class": "plugin", "label": "Disk array", "plugin_version": "3.0.0",
 
 def mask(**documents: Any) -> Any:
     """Return a node's documents as a tenant sees them. ``__`` in the name of a data source means ``/``."""
-    scan = PluginScan()
+    scan = SecretScan()
     for name, document in documents.items():
-        scan.add(name.replace("__", "/"), "values", document)
+        scan.add(name.replace("__", "/"), document, is_from_node=True)
     secrets = scan.finish()
     return {
         name: erase_digests(secrets.extend_masker(Masker(b"key"), name.replace("__", "/"), document).mask((), document))
@@ -57,7 +57,7 @@ def test_text_is_masked_in_every_kind_of_field(value: Any, expected: Any) -> Non
 
 
 def test_block_that_is_newer_than_the_scan_is_masked() -> None:
-    assert PluginSecrets().extend_masker(Masker(b"key"), "astute", build_settings("word")).is_secret(["array", "field"])
+    assert TenantSecrets().extend_masker(Masker(b"key"), "astute", build_settings("word")).is_secret(["array", "field"])
 
 
 def test_setting_does_not_hide_a_name_that_looks_like_a_token() -> None:
@@ -71,8 +71,15 @@ def test_own_settings_are_visible() -> None:
     assert mask(astute=document)["astute"] == document
 
 
-@pytest.mark.parametrize("data_source", ["plugins__array", "override__plugins"])
-def test_plugin_file_shows_only_values_that_are_known_to_be_public(data_source: str) -> None:
+@pytest.mark.parametrize(
+    "data_source",
+    [
+        *("plugins__array", "override__plugins", "override__common", "override__node", "override__hostname"),
+        *("class__nova", "module__nova", "override__class__nova", "override__module__nova"),
+        *("override__configuration", "override__configuration__role", "common", "sites__east"),
+    ],
+)
+def test_foreign_file_shows_only_values_that_are_known_to_be_public(data_source: str) -> None:
     astute = {**build_settings("word"), "access": {"user": "admin", "password": "sesame"}}
     hidden = ["word", "https://array/word", "d29yZA==", "outdated", 482913, "sesame"]
     visible = ["admin", "10.9.0.1", "10.9.0.0/24", 8086, "8086", False]
@@ -100,3 +107,39 @@ def test_setting_does_not_hide_a_name_that_fuel_uses(name: str) -> None:
     fuel_data = {"note": f"uses {name}", "names": {name: name}}
     documents = mask(astute=build_settings(name) | fuel_data, globals=fuel_data)
     assert documents == {"astute": build_settings(MASK) | fuel_data, "globals": fuel_data}
+
+
+@pytest.mark.parametrize(
+    ("computed", "secret"),
+    [
+        ({"ldap": {"bind": "outdated"}}, "sesame"),
+        ({"other": {"name": "sesame"}}, "sesame"),
+        ({"other": {"name": 482913}}, 482913),
+        ({"other": {"name": "bind with hunter2 now"}}, "hunter2"),
+        ({"other": {"name": "https://ldap/?q=open%20sesame"}}, "open sesame"),
+    ],
+)
+def test_copy_of_an_operators_value_is_masked_in_globals(computed: dict[str, Any], secret: object) -> None:
+    document = mask(override__common={"ldap": {"bind": secret}}, globals={**computed, "backend": "swift"})["globals"]
+    assert document == {key: dict.fromkeys(block, MASK) for key, block in computed.items()} | {"backend": "swift"}
+
+
+@pytest.mark.parametrize("data_source", ["astute", "globals"])
+def test_override_is_visible_only_for_a_key_of_fuel(data_source: str) -> None:
+    overrides = {"dns": {"servers": ["one", "two"], "added": "sesame"}, "motto": "sesame"}
+    scan = SecretScan()
+    scan.add(data_source, overrides, is_from_node=False)
+    scan.add(data_source, {"dns": {"servers": ["first"]}}, is_from_node=True)
+    masker = scan.finish().extend_masker(Masker(b"key"), data_source, overrides)
+    assert erase_digests(masker.mask((), overrides)) == {
+        "dns": {"servers": ["one", "two"], "added": MASK},
+        "motto": MASK,
+    }
+
+
+def test_service_option_is_masked_even_if_fuel_has_written_it() -> None:
+    def build_options(value: str) -> dict[str, Any]:
+        return {"configuration": {"keystone_config": {"ldap/suffix": {"value": value}, "ldap/page_size": {"value": 9}}}}
+
+    documents = mask(astute=build_options("sesame"), override__configuration__cluster=build_options("sesame"))
+    assert list(documents.values()) == [build_options(MASK)] * 2
