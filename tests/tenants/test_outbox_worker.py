@@ -6,8 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.configdb.client.capabilities import TUNING_BOX_MASTER
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.infrastructure.store.lease import lock_environment
+from configdb_sync.infrastructure.store.runs import RunInfo, RunJournal
 from configdb_sync.tenants.paths import ResourcePath
 from tests.support import processes
 from tests.support.service import run_configdb_server
@@ -36,6 +40,27 @@ def delete_and_purge(state: SyncedState) -> str:
     """Delete and purge tenant ``a``, and return the output of the purge."""
     state.run("delete", "a", "--retention", 0)
     return state.run("purge").out
+
+
+def test_purge_waits_for_the_environment_lock(state: SyncedState, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CONFIGDB_SYNC_WAIT", "0")
+    state.run("delete", "a", "--retention", 0)
+    with lock_environment(
+        state.registry.database, state.path, ENVIRONMENT_ID, holder="req-1", host="here", wait=0, clock=SystemClock()
+    ):
+        state.run("purge", exit_code=ExitCode.CONFIGDB)
+    assert state.list_tenant_component_sources("a")
+    state.run("repair")
+    assert state.list_tenant_component_sources("a") is None
+
+
+@pytest.mark.parametrize(("stage", "waits"), [("pre", True), ("main", True), ("post", False), (None, False)])
+def test_purge_waits_between_the_stages_of_a_deployment(state: SyncedState, stage: str | None, waits: bool) -> None:
+    run_info = RunInfo("req-1", ENVIRONMENT_ID, "nodes", "ann", "here", 1, stage=stage)
+    RunJournal(state.registry.database, run_info, SystemClock()).begin()
+    state.run("delete", "a", "--retention", 0)
+    state.run("purge", exit_code=ExitCode.CONFIGDB if waits else 0)
+    assert bool(state.list_tenant_component_sources("a")) is waits
 
 
 @pytest.mark.slow

@@ -22,6 +22,7 @@ from tests.core.deploy.controllers import (
 )
 from tests.core.deploy.faults import break_script, interrupt_after
 from tests.core.deploy.memory_cloud import BAD, OPTION, SERVICE, TITLE, MemoryCloud
+from tests.core.overrides.commands import delete_and_purge_tenant
 
 pytestmark = pytest.mark.slow
 
@@ -146,6 +147,18 @@ def test_options_that_fuels_task_skips_are_written_and_reverted(
     assert (computes.deploy(redeploy=True).exit_code, computes.list_values()[0]) == (ExitCode.OK, "xfs")
     computes.override(OPTION, None, "1")
     assert (computes.deploy().exit_code, computes.list_values()[0]) == (ExitCode.OK, own_entry.get("value"))
+
+
+def test_rollout_reverts_the_options_of_a_purged_tenant(fuel: FuelCloud) -> None:
+    original_options = dict(fuel.read_nova(4))
+    fuel.env.overrides.set(NEW_KEY, "xfs", node=4)
+    fuel.env.config.override({"workers": 9}, node=4)
+    fuel.deploy()
+    assert fuel.read_nova(4) != original_options
+    delete_and_purge_tenant(fuel.cloud, "admin")
+    fuel.cloud.sync()
+    fuel.deploy()
+    assert fuel.read_nova(4) == original_options
 
 
 def test_steps_for_uninstalling_give_the_services_their_own_values_again(fuel: FuelCloud) -> None:

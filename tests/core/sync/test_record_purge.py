@@ -1,10 +1,15 @@
 """A purge keeps what it takes to revert the overrides, and erases the other values in the sync records."""
 
+from datetime import UTC, datetime
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.core.overrides.store.purge import purge_rules
 from configdb_sync.core.sync.cleanup.purged_records import purge_records
+from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.errors import StateError
 from configdb_sync.infrastructure.store.records import EMPTY_RECORD
 from tests.core.overrides.builders import build_rule
@@ -63,3 +68,13 @@ def test_purge_stops_while_only_configdb_has_a_base_value(master: Master) -> Non
         purge(master)
     master.sync()
     purge(master)
+
+
+def test_secret_of_a_purged_rule_counts_as_ended(master: Master) -> None:
+    """A sync then asks Nailgun before it restores the old password, which Fuel may have replaced."""
+    master.sync()
+    master.set_rules(build_rule("nova.db_password", "CANARY-new"))
+    now = datetime.now(UTC)
+    purge_rules(master.storage, set(master.storage.data_sources), now)
+    rules = RunRules(master.storage, Masker(b"key"), {}, now, Mock())
+    assert rules.has_secret_rule_ended(("nova", "db_password"), "CANARY-new")
