@@ -1,5 +1,4 @@
-# Run by rpm after it has installed the files. The macro below expands to configdb-sync-X.Y.
-plugin=/var/www/nailgun/plugins/%{name}
+# Run by rpm after it has installed the files.
 # These directories hold secrets, so they must be private from the start. If the parent is writable by others, as
 # /var/log is on some systems, another user may have created the directory or a link in its place.
 for directory in /etc/configdb-sync /var/log/configdb-sync; do
@@ -14,4 +13,21 @@ for directory in /etc/configdb-sync /var/log/configdb-sync; do
         echo "configdb-sync: $directory belongs to another user; remove it and reinstall the plugin"
     fi
 done
+
+%posttrans
+# fuel-plugin-builder pastes this file into its spec file, so the line above starts another script. rpm runs it after it
+# has deleted the previous release's files, which Python could otherwise import. The macro expands to configdb-sync-X.Y.
+plugin=/var/www/nailgun/plugins/%{name}
+timer=/etc/systemd/system/configdb-sync-watch.timer
+upgrade=
+[ ! -e "$timer" ] || upgrade=--upgrade
 sh "$plugin/services/claim"
+# Turn the watcher on only once, so that it stays off if the operator disables it. Removing the plugin deletes the mark.
+if [ -d /run/systemd/system ] && [ ! -e "$timer.d/installed" ]; then
+    if "$plugin/deployment_scripts/configdb-sync" admin services install $upgrade; then
+        mkdir -p "$timer.d"
+        echo 'While this file exists, upgrades do not enable the timer.' > "$timer.d/installed"
+    else
+        echo "configdb-sync: the watcher was not started; set services.watch.enabled, and run 'admin services apply'"
+    fi
+fi

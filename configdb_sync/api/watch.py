@@ -35,6 +35,8 @@ from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.notifications import update_notifications
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.gauges import render_gauges
+from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.operations.status.publisher import publish_all_statuses
 from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport, read_stored_report
 from configdb_sync.operations.watch.round import Watch, WatchLimits
 
@@ -44,6 +46,8 @@ _DEFAULT_PARALLEL = 2
 
 It is lower than for a sync, because the watcher runs in the background and each node uses memory.
 """
+_GRACE_PERIOD = timedelta(hours=3)
+"""How late the service may be. A check can take an hour, and the master may be down for maintenance."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,6 +62,8 @@ class Watcher:
         apply: Sync the nodes whose files have pending changes or still contain expired overrides. Changes that were
             made on a node are not uploaded.
         notify: Post new findings to the Fuel UI, if Nailgun is configured.
+        service_interval: The time between checks, if systemd starts them. If the checks then stop, the status of the
+            environments becomes unknown.
         create_listener: A function that creates the progress listener for each plan or sync.
         on_run_id: Called with the new run ID before each sync, and with the session's original run ID afterwards.
     """
@@ -68,6 +74,7 @@ class Watcher:
     limits: WatchLimits = field(default_factory=WatchLimits)
     apply: bool = False
     notify: bool = True
+    service_interval: timedelta | None = None
     create_listener: Callable[[], AbstractContextManager[ProgressListener | None]] = nullcontext
     on_run_id: Callable[[str], None] = lambda _: None
 
@@ -78,6 +85,10 @@ class Watcher:
             BusyError: Another watcher is running.
             StateError: The state database cannot be used.
         """
+        if self.service_interval is not None and not self.session.has_database():
+            # The service runs from the installation on. It must not create a database before the operator has had
+            # the chance to choose its location and encryption.
+            return WatchReport(())
         checks: list[EnvironmentCheck] = []
         with closing(self.session.open_database()) as database:
             watch = Watch(
@@ -103,6 +114,10 @@ class Watcher:
                     update_status(self.session, environment_id)
                     if self.notify:
                         self._notify_fuel(database, environment_id, len(checks[-1].result.findings))
+            if self.service_interval is not None:
+                overdue_at = self.session.clock.now() + self.service_interval + _GRACE_PERIOD
+                FindingStore(database, self.session.clock).set_overdue_time(overdue_at)
+                publish_all_statuses(StatusHistory(database, self.session.clock))
         return WatchReport(checks)
 
     def repeat(self, interval: timedelta | None, get_delay: Callable[[], float] | None = None) -> Iterator[WatchReport]:

@@ -29,6 +29,7 @@ from configdb_sync.operations.findings.model import (
     DIFFERING_FILE_KINDS,
     JOURNAL_KINDS,
     NO_EARLIER_VERSION,
+    STOPPED_TEXT,
     Finding,
     FindingKind,
     describe_drift_choices,
@@ -95,7 +96,7 @@ _ENVIRONMENTS = Table(
 @click.option(
     "--exit-code",
     is_flag=True,
-    help="Exit with status 3 if there is an error or a failed run, or 10 if there are findings or pending keys.",
+    help="Exit with status 3 after an error or a failed run or check, or 10 if there are findings or pending keys.",
 )
 @table_options(StatusOutput, _ENVIRONMENTS)
 def status(
@@ -123,7 +124,8 @@ def status(
         notes = (f"Environment {summary.environment}: {note}" for note in _explain_nodes(summary, export))
         show_notes(add_environment(note, summary.environment) for note in notes)
         # The details of an ERROR are printed in full, and include these nodes.
-        if (text := export.skipped_nodes.get(summary.environment)) and summary.status != "ERROR":
+        is_explained = summary.status == "ERROR" or summary.environment in export.failed_checks
+        if (text := export.skipped_nodes.get(summary.environment)) and not is_explained:
             show_note(f"Environment {summary.environment}: {text}.")
     show_notes(_explain_findings(export))
     _explain_missing_status(export)
@@ -143,6 +145,9 @@ def _explain_nodes(environment: EnvironmentStatus, export: StatusExport) -> Iter
     """Yield notes that explain an environment's row in the status table, starting with the failures."""
     if environment.status in {"ERROR", "DELETED"}:
         yield f"{environment.status_details}."
+    if text := export.failed_checks.get(environment.environment):
+        hint = "`configdb-sync admin services apply`" if text.endswith(STOPPED_TEXT) else "`configdb-sync watch --last`"
+        yield f"{text}. Run {hint}."
     if environment.has_failed_run and environment.last_run is not None:
         run = environment.last_run
         run_id = run.id[:SHORT_RUN_ID_LENGTH]
@@ -219,6 +224,8 @@ def _explain_missing_status(export: StatusExport) -> None:
         )
     for environment in export.environments:
         if environment.status is not None or export.skipped_nodes.get(environment.environment):
+            continue
+        if environment.environment in export.failed_checks:
             continue
         if environment.status_details and not environment.nodes.count:
             show_note(f"Environment {environment.environment}: {environment.status_details}.")

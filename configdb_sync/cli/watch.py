@@ -2,7 +2,7 @@
 
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
@@ -31,6 +31,7 @@ from configdb_sync.cli.progress import create_progress
 from configdb_sync.cli.serve_settings import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.model.expiry import format_time
+from configdb_sync.fuel.plugin.units import DEFAULT_INTERVAL
 from configdb_sync.operations.findings.model import StoredFinding, group_findings
 from configdb_sync.operations.findings.store import SKIPPED
 from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport
@@ -144,6 +145,7 @@ def watch(
     """
     # The systemd service checks all environments, even if the `env` setting selects a default environment.
     default_ids = [session.settings.env] if session.settings.env and not options["service"] else []
+    service_interval = session.settings.services.get("watch", {}).get("interval") or DEFAULT_INTERVAL
     watcher = Watcher(
         session=session,
         environment_ids=environments or default_ids,
@@ -153,6 +155,7 @@ def watch(
         ),
         apply=options["apply"],
         notify=not options["no_notify"],
+        service_interval=parse_duration(service_interval, "interval") if options["service"] else None,
         create_listener=create_progress,
         on_run_id=set_log_run_id,
     )
@@ -199,7 +202,7 @@ def _show_report(report: WatchReport, output: TableOutput) -> ExitCode:
     environments = [_build_watched_environment(check) for check in report.checks]
     if output.is_text:
         lines = [add_environment(line, env.environment) for env in environments for line in _format_environment(env)]
-        show_lines(map(sanitize_line, lines or ["No environment has been checked yet."]))
+        show_lines(map(sanitize_line, lines or ([] if is_quiet() else ["No environment has been checked yet."])))
     else:
         output.show(WatchOutput(environments), rows=(row for env in environments for row in env.findings))
     return report.exit_code
@@ -209,8 +212,10 @@ def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
     watch_round, sync = check.result.round, None
     if (report := check.sync_report) is not None:
         sync = AppliedSync(report.run_id, report.exit_code.name, report.uploads, report.writes, report.default_source)
+    fields = asdict(watch_round) | {"text": add_environment(watch_round.text, watch_round.environment)}
+    del fields["overdue_at"]
     return WatchedEnvironment(
-        **asdict(replace(watch_round, text=add_environment(watch_round.text, watch_round.environment))),
+        **fields,
         sync=sync,
         findings=[msgspec.structs.replace(finding, **finding.location) for finding in check.result.findings],
     )

@@ -20,6 +20,7 @@ from configdb_sync.infrastructure.store.database import Database, cache_statemen
 from configdb_sync.infrastructure.store.tenant_schema import AUDIT, HOLDINGS, OUTBOX, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import TenantDeletedError, TenantNotFoundError
 from configdb_sync.tenants.status import (
+    UNKNOWN_PREFIX,
     Status,
     StatusCounts,
     StatusUpdate,
@@ -265,7 +266,7 @@ def derive_status(connection: Connection, owner: Tenant | EnvironmentHolding) ->
 
     The aggregate status is the worst status of any resource that ``owner`` contains.
     """
-    counted_status = owner.counts.status, _explain_status(connection, owner)
+    counted_status = _explain_status(connection, owner)
     if isinstance(owner, EnvironmentHolding):
         return counted_status
     # A status driver may have reported a worse status for an environment than for any of its data sources.
@@ -289,7 +290,7 @@ def _select_worse_holdings(tenant_number: int, status: Status | None) -> sa.Sele
 
 @cache_statement
 def _select_details(owner_number: int, *, is_tenant: bool) -> sa.Select[int, str, str]:
-    urgency = sa.case((RESOURCES.c.status == Status.ERROR, 0), (RESOURCES.c.status == Status.BUILD, 1), else_=2)
+    urgency = sa.case({Status.ERROR: 0, Status.BUILD: 1, Status.ACTIVE: 3}, value=RESOURCES.c.status, else_=2)
     return (
         sa.select(RESOURCES.c.environment, RESOURCES.c.name, RESOURCES.c.status_details)
         .join(HOLDINGS, HOLDINGS.c.number == RESOURCES.c.holding)
@@ -300,20 +301,22 @@ def _select_details(owner_number: int, *, is_tenant: bool) -> sa.Select[int, str
     )
 
 
-def _explain_status(connection: Connection, owner: Tenant | EnvironmentHolding) -> str | None:
-    """Return the counts of the owner's data sources, followed by their details, worst first."""
+def _explain_status(connection: Connection, owner: Tenant | EnvironmentHolding) -> StatusUpdate:
+    """Return the worst status of the owner's data sources. The details are their counts, and then their details."""
     is_tenant = isinstance(owner, Tenant)
     statement = _select_details(owner.number, is_tenant=is_tenant)
     names_by_cause = defaultdict(list)
     for environment_id, name, details in connection.execute(statement):
         names_by_cause[environment_id, details].append(name)
-    texts = [owner.counts.details] if owner.counts.details else []
+    status, texts = owner.counts.status, [owner.counts.details] if owner.counts.details else []
+    if status is Status.ACTIVE and any(details.startswith(UNKNOWN_PREFIX) for _, details in names_by_cause):
+        status, texts = None, []
     for (environment_id, details), names in names_by_cause.items():
         subject = names[0] + (f" and {len(names) - 1} more" if names[1:] else "")
         texts.append(
             f"{subject} in environment {environment_id} ({details})" if is_tenant else f"{subject} ({details})"
         )
-    return join_details(texts)
+    return status, join_details(texts)
 
 
 _MAX_EXPLAINED_SOURCES = 500

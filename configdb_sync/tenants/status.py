@@ -9,6 +9,9 @@ MAX_DETAILS_LENGTH = 4096
 _MAX_LISTED_DETAILS = 6
 _TRUNCATION_MARK = " ... (truncated)"
 
+UNKNOWN_PREFIX = "the files could not be checked, because "
+"""The start of the details that distinguish an unknown status from an unused data source. Both are stored as None."""
+
 StatusName = Literal["ACTIVE", "BUILD", "ERROR"]
 
 

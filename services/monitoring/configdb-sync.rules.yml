@@ -23,7 +23,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Environment {{ $labels.environment }} cannot be checked
-          description: ConfigDB, the message bus or Nailgun is unavailable. See `configdb-sync watch --last`.
+          description: No node responds, or ConfigDB or Nailgun is unavailable. See `configdb-sync watch --last`.
       - alert: ConfigDBSyncRunFailed
         expr: min by (environment, tenant) (configdb_sync_last_run_success) == 0
         for: 5m

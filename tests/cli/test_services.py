@@ -11,6 +11,7 @@ import subprocess
 import sys
 import uuid
 from collections.abc import Iterator
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -80,7 +81,7 @@ class FakeMachine:
         self.directory, self.command_line = directory, cli
         for name in ("enabled", "active", "failed", "activating", "installed", "broken", "run/systemd/system"):
             (directory / name).mkdir(parents=True)
-        for unit in (CONFIGDB, TENANTS, TIMER):
+        for unit in (CONFIGDB, TENANTS, TIMER, WATCH):
             (directory / "installed" / unit).touch()
         (directory / "bin").mkdir()
         (directory / "bin/systemctl").write_text(SYSTEMCTL.format(directory=directory))
@@ -379,13 +380,39 @@ def test_watch_is_controlled_through_its_timer(machine: FakeMachine) -> None:
     assert "OnActiveSec=\nOnActiveSec=60\nOnUnitInactiveSec=3600\n" in machine.read_drop_in(TIMER)
     assert "watch: up to date" in run_services("apply")
     machine.pop_calls()
-    machine.write_settings("")
+    machine.write_settings("services: {watch: {enabled: false}}\n")
     assert "watch: drop-in removed, disabled, stopped" in run_services("apply")
     assert (machine.read_drop_in(TIMER), machine.read_drop_in(WATCH)) == ("", "")
     assert machine.pop_calls() == ["daemon-reload", f"disable {TIMER}", f"stop {TIMER}"]
     for invalid_option in ("interval: soon", "last: true", "environments: 1"):
         machine.write_settings(f"services: {{watch: {{enabled: true, {invalid_option}}}}}\n")
         run_services("apply", ExitCode.USAGE)
+
+
+def test_installed_watcher_keeps_its_state_in_systemd(machine: FakeMachine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("CONFIGDB_SYNC_CONFIGDB_DATABASE")
+    machine.write_settings("services: {watch: {enabled: false}}\n")
+    run_services("install")
+    assert machine.pop_calls() == []
+    machine.write_settings("")
+    run_services("install")
+    assert "watch: up to date" in run_services("apply")
+    assert machine.pop_calls() == [f"enable {TIMER}", f"start {TIMER}"]
+    assert "ok    services" in machine.command_line("doctor").out
+    (machine.directory / "active" / TIMER).unlink()
+    assert "FAIL  services" in machine.command_line("doctor").out
+    (machine.directory / "enabled" / TIMER).unlink()
+    assert "watch: off" in run_services("apply")
+
+
+def test_watcher_that_was_turned_off_is_not_overdue(master: FakeMachine, monkeypatch: pytest.MonkeyPatch) -> None:
+    master.write_settings("")
+    monkeypatch.setattr(session, "MASTER", Master(master.directory / "not-a-master"))
+    monkeypatch.setattr("configdb_sync.api.watch._GRACE_PERIOD", timedelta(days=-1))
+    master.command_line("watch", "--service")
+    assert "admin services apply" in master.command_line("status").err
+    assert "watch: off" in run_services("apply")
+    assert master.command_line("status", "--exit-code").code == ExitCode.OK
 
 
 def test_watch_reads_its_section_only_with_the_service_flag(
@@ -430,7 +457,7 @@ def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailg
     output = run_admin("status-page")
     assert output.startswith("The status page is at https://10.20.0.2:8083/status\nSign in with your Fuel UI user")
     assert "iptables -A ext-filter-input -p tcp --dport 8083 -j ACCEPT" in output
-    assert master.pop_calls() == [f"{verb} {unit}" for unit in (TENANTS, TIMER) for verb in ("enable", "start")]
+    assert master.pop_calls() == [f"enable {TENANTS}", f"start {TENANTS}"]
     assert [link["url"] for link in nailgun.links] == ["https://10.20.0.2:8083/status/environments/5"]
     assert read_settings({}, {}).services["tenants"]["tls_key"].endswith("nginx.key")
 
@@ -442,20 +469,20 @@ def test_one_command_turns_the_status_page_on_and_off(master: FakeMachine, nailg
     assert master.pop_calls() == [f"restart {TENANTS}"]
     assert [link["url"] for link in nailgun.links] == ["https://10.20.0.2:18083/status/environments/5"]
 
-    master.settings_file.write_text(f"{settings_text}services: {{watch: {{intervall: 30m}}}}\n")
+    master.settings_file.write_text(f"{settings_text}services: {{tenants: {{workerss: 3}}}}\n")
     run_admin("status-page", "--disable", code=ExitCode.USAGE)
     assert nailgun.links
     master.settings_file.write_text(settings_text)
     run_admin("status-page", "--disable")
-    assert master.pop_calls() == [f"{verb} {unit}" for unit in (TENANTS, TIMER) for verb in ("disable", "stop")]
+    assert master.pop_calls() == [f"disable {TENANTS}", f"stop {TENANTS}"]
     assert (nailgun.links, master.settings_file.read_text()) == ([], settings_text)
 
 
 @pytest.mark.parametrize(
     ("services", "reason"),
     [
-        ("watch: {enabled: false}", "services.watch.enabled"),
-        ("watch: {text_file: /srv/missing/watch.prom}", "does not exist"),
+        ("tenants: {enabled: false}", "services.tenants.enabled"),
+        ("tenants: {usage_log: /srv/missing/usage.log}", "does not exist"),
         ("tenants: {enabled: true}", "needs a fixed HTTPS address"),
     ],
 )
@@ -523,7 +550,7 @@ def test_one_command_turns_the_api_on_and_off(
     tenants = read_settings({}, {}).services["tenants"]
     assert (Path(tenants["tls_cert"]).name, tenants["tenant_tokens"]) == ("api-10.20.0.2.crt", True)
     run_admin("api")  # A new certificate would restart the services.
-    units = (CONFIGDB, TENANTS, TIMER)
+    units = (CONFIGDB, TENANTS)
     assert master.pop_calls() == [f"{verb} {unit}" for unit in units for verb in ("enable", "start")]
 
     assert "api-172.16.0.2.crt" in run_admin("api", "--listen", "172.16.0.2:9082")
@@ -549,7 +576,7 @@ def test_api_and_status_page_can_be_turned_on_and_off_in_any_order(
     run_admin("api")
     assert read_tenants_options() == ("10.20.0.2:18083", "api-10.20.0.2.crt")
     assert "services.tenants.admin" in run_admin("status-page", "--listen", "10.20.0.2:9083", code=ExitCode.USAGE)
-    assert "keeps these services on: tenants, watch" in run_admin("api", "--disable")
+    assert "keeps these services on: tenants." in run_admin("api", "--disable")
     assert read_tenants_options() == ("10.20.0.2:18083", "nginx.crt")
 
     run_admin("api")

@@ -53,7 +53,7 @@ class ApiSetup:
 
 
 def enable_api(definitions: Mapping[str, ServiceDefinition], listen: str | None = None) -> ApiSetup:
-    """Start the built-in ConfigDB server, the tenant service and the watcher, and register ConfigDB in Keystone.
+    """Start the built-in ConfigDB server and the tenant service, and register ConfigDB in Keystone.
 
     The servers use TLS and Keystone authentication. It is safe to call this function repeatedly.
 

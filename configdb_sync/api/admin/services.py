@@ -4,13 +4,15 @@ A preset is a ready-made set of service settings for one feature, such as the st
 """
 
 from collections.abc import Callable, Collection, Mapping
+from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 from configdb_sync.api.wiring.session import Session, open_service_session
 from configdb_sync.basics.common.times import parse_duration
-from configdb_sync.basics.settings.loader import ENABLED_KEY, write_preset
+from configdb_sync.basics.settings.loader import ENABLED_KEY, read_settings, write_preset
+from configdb_sync.basics.settings.state_directory import StateDirectory, locate_state
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.plugin import units
 from configdb_sync.fuel.plugin.fuel_settings import build_no_credentials_error
@@ -18,6 +20,7 @@ from configdb_sync.fuel.plugin.units import ServiceError
 from configdb_sync.infrastructure.http.listen_address import ListenAddress
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.keystone.authentication import create_keystone_session
+from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.services import systemd
 from configdb_sync.operations.services.presets import Preset, check_not_overridden
 from configdb_sync.operations.services.systemd import Service, ServiceStatus, ServiceUpdate
@@ -56,7 +59,29 @@ def apply_services(definitions: Mapping[str, ServiceDefinition]) -> list[Service
     If one service fails, the other services are still updated. A service is left unchanged if it would not work with
     the new settings. Raises ``SettingsError`` or ``StateError``.
     """
-    return [service.apply() for service in _load_services(definitions)]
+    updates = [service.apply() for service in _load_services(definitions)]
+    session = open_service_session()
+    if any(update.name == "watch" and not update.is_enabled for update in updates) and session.has_database():
+        with closing(session.open_database()) as database:
+            FindingStore(database, session.clock).set_overdue_time(None)
+    return updates
+
+
+def start_watcher(*, is_upgrade: bool) -> None:
+    """Enable and start the watcher's timer, unless the operator has turned it off.
+
+    The package calls this function only once, so that later upgrades keep the operator's choice. No database is opened.
+    Raises ``SettingsError`` or ``ServiceError``.
+    """
+    settings, timer = read_settings({}, {}), units.TIMERS["watch"]
+    state = StateDirectory(locate_state(settings.state, {}, is_root=True))
+    # Releases up to 0.1.5 left a fingerprint when they started the timer. If it is off now, someone has turned it off.
+    was_started = is_upgrade and "watch" in systemd.load_fingerprints(state)
+    is_masked = not all(map(systemd.SYSTEMD.is_installed, (timer, units.UNITS["watch"])))
+    if was_started or is_masked or settings.services.get("watch", {}).get(ENABLED_KEY) is False:
+        return
+    for verb in ("enable", "start"):
+        systemd.SYSTEMD.run(verb, timer)
 
 
 def check_services(session: Session, definitions: Mapping[str, ServiceDefinition]) -> str | None:
@@ -64,7 +89,7 @@ def check_services(session: Session, definitions: Mapping[str, ServiceDefinition
 
     Raises ``ServiceError`` if a service has a problem.
     """
-    if not session.settings.services or not systemd.SYSTEMD.is_running():
+    if not systemd.SYSTEMD.is_running() or not (session.settings.services or _is_enabled_by_default("watch")):
         return None
     statuses = get_service_statuses(definitions)
     for status in statuses:
@@ -121,7 +146,7 @@ def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[Service
     services = []
     for name, definition in definitions.items():
         section = session.settings.services.get(name, {})
-        is_enabled = section.get(ENABLED_KEY, False)
+        is_enabled = section.get(ENABLED_KEY, _is_enabled_by_default(name))
         if not isinstance(is_enabled, bool):
             raise SettingsError(f"services.{name}.{ENABLED_KEY} is not a boolean", hint="use true or false")
         section_options, drop_in = definition.parse_options(section), None
@@ -133,6 +158,11 @@ def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[Service
         check_startup = partial(_check_startup, session, definition, section_options)
         services.append(Service(name, is_enabled, options, drop_in, session.settings, session.state, check_startup))
     return services
+
+
+def _is_enabled_by_default(name: str) -> bool:
+    """Return whether a service is on if the settings do not say. The watcher stays as it was left in systemd."""
+    return name in units.TIMERS and systemd.SYSTEMD.is_enabled(units.TIMERS[name])
 
 
 def _check_startup(

@@ -1,4 +1,4 @@
-"""Enable or disable the status page and the watcher on a Fuel master.
+"""Enable or disable the status page on a Fuel master.
 
 This module also maintains the links from the environment dashboards in the Fuel UI to the status page.
 """
@@ -39,7 +39,7 @@ class PageSetup:
 
 
 def enable_status_page(definitions: Mapping[str, ServiceDefinition], listen: str | None = None) -> PageSetup:
-    """Start the status page and the watcher, and add a link to each synced environment's Fuel dashboard.
+    """Start the status page, and add a link to each synced environment's Fuel dashboard.
 
     ``listen`` is the address to listen on, as ``HOST:PORT``. It is safe to call this function repeatedly. If it raises
     ``SettingsError`` or ``StateError``, nothing has changed.

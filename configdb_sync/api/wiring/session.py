@@ -17,6 +17,7 @@ from configdb_sync.basics.common.clock import Clock, SystemClock, generate_run_i
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
+from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.settings.loader import Settings, SettingsLayer, read_settings
 from configdb_sync.basics.settings.state_directory import (
     SYSTEM_STATE_PATH,
@@ -188,6 +189,10 @@ class Session:
         """
         variables = {name: value for name, value in os.environ.items() if not name.startswith("OS_")}
         return variables | dict(self.settings.validate_login())
+
+    def has_database(self) -> bool:
+        """Return whether a state database is configured or exists in the state directory. Nothing is created."""
+        return self.settings.database is not None or is_file(StateDirectory(self._locate_state()).database_file)
 
     def open_database(self) -> Database:
         """Open the state database, and migrate it if necessary.

@@ -260,7 +260,9 @@ def read_preset(preset: str) -> Mapping[str, Mapping[str, Any]]:
     if nothing was saved. Raises ``SettingsError`` if the saved file is unreadable or invalid.
     """
     path = DEFAULT_FILE.with_name(f"{preset}.yaml")
-    return _parse_services(path, _read_settings_file(path).get("services")) if exists(path) else {}
+    services = _parse_services(path, _read_settings_file(path).get("services")) if exists(path) else {}
+    # Presets of 0.1.5 enable the watcher, which would undo the operator's `systemctl disable`.
+    return {name: options for name, options in services.items() if name != "watch"}
 
 
 def write_preset(preset: str, services: Mapping[str, Mapping[str, Any]]) -> None:

@@ -32,9 +32,14 @@ class StateDirectory:
     path: Path
 
     @property
+    def database_file(self) -> Path:
+        """The default path of the state database."""
+        return self.path / "configdb-sync.sqlite"
+
+    @property
     def database_url(self) -> str:
         """The default SQLAlchemy URL of the state database. ``--database`` takes precedence over it."""
-        return f"sqlite:///{self.path / 'configdb-sync.sqlite'}"
+        return f"sqlite:///{self.database_file}"
 
     @property
     def configdb_database_url(self) -> str:

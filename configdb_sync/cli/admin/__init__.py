@@ -13,7 +13,7 @@ COMMANDS: CommandTable = {
         "encryption": ("admin.encryption.encryption", "Manage the keys that encrypt the databases."),
     },
     "Setup": {
-        "status-page": ("admin.presets.status_page", "Enable the status page and drift checks on a Fuel master."),
+        "status-page": ("admin.presets.status_page", "Enable the status page on a Fuel master."),
         "api": ("admin.presets.api", "Enable the APIs for tools and tenants on a Fuel master."),
         "services": ("admin.services.services", "Manage the systemd services on this machine."),
         "keystone": ("admin.keystone.keystone", "Register ConfigDB in Keystone."),

@@ -28,16 +28,13 @@ def _listen_option[F: Callable[..., Any]](subject: str, default_port: int) -> Ca
 
 @command("status-page", example="configdb-sync admin status-page")
 @_listen_option("the page", STATUS_PAGE.default_port)
-@click.option(
-    "--disable", is_flag=True, help="Disable the status page and drift checks, and remove the dashboard links."
-)
+@click.option("--disable", is_flag=True, help="Disable the status page, and remove the dashboard links.")
 def status_page(*, listen: str | None, disable: bool) -> ExitCode:
-    """Enable the status page and drift checks on a Fuel master.
+    """Enable the status page on a Fuel master.
 
     Serves the status page to Fuel users with the Fuel UI's TLS certificate. Each environment's dashboard in the Fuel UI
-    then links to the page. The master also runs `configdb-sync watch` every 15 minutes to check for drift. If the
-    "services" section of the settings file also configures these services, those settings take precedence over this
-    command's options.
+    then links to the page. If the "services" section of the settings file also configures the tenant service, those
+    settings take precedence over this command's options.
     """
     if disable and listen is not None:
         raise click.UsageError("--listen cannot be combined with --disable.")
@@ -67,7 +64,7 @@ def _show_access(setup: PageSetup) -> None:
 def api(*, user: str | None, listen: str | None, disable: bool) -> ExitCode:
     """Enable the APIs for tools and tenants on a Fuel master.
 
-    Creates a TLS certificate, and starts the ConfigDB API, the tenant API with the status page, and the drift checks.
+    Creates a TLS certificate, and starts the ConfigDB API and the tenant API with the status page.
     Also registers ConfigDB in Keystone's catalog. If the "services" section of the settings file also configures these
     services, those settings take precedence over this command's options.
     """

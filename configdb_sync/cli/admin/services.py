@@ -6,7 +6,7 @@ from dataclasses import replace
 import click
 
 from configdb_sync.api.admin.serve import check_configdb_server
-from configdb_sync.api.admin.services import apply_services, get_service_statuses
+from configdb_sync.api.admin.services import apply_services, get_service_statuses, start_watcher
 from configdb_sync.api.admin.status_page import PageSetup, relink_status_page
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.help import CommandGroup
@@ -52,6 +52,16 @@ def apply() -> ExitCode:
     """
     updates = apply_services(SERVICE_DEFINITIONS)
     return show_setup(replace(relink_status_page(updates), updates=updates))
+
+
+@services.command("install", example="configdb-sync admin services install")
+@click.option("--upgrade", is_flag=True, help="An earlier release was installed.")
+def install(*, upgrade: bool) -> None:
+    """Start the watcher, unless it was turned off.
+
+    The plugin's package runs this command when it is installed.
+    """
+    start_watcher(is_upgrade=upgrade)
 
 
 def show_setup(setup: PageSetup) -> ExitCode:

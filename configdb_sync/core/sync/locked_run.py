@@ -8,6 +8,7 @@ from pathlib import Path
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.core.sync.limits import Deadline
+from configdb_sync.core.sync.plan import is_outage
 from configdb_sync.core.sync.report.formats import render_for_storage
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.progress import NullListener, RunProgress
@@ -64,6 +65,8 @@ class RunSession:
             if self._is_invocation_error(report.exit_code):
                 self._discard_run_record(journal)
                 return report
+            if not self.run.options.is_narrowed and report.fatal_error is None:
+                report = replace(report, is_outage=is_outage((node.plan for node in report.nodes), report.missing_ids))
             self._update_approvals(report)
             with self.run.optional_steps.guard(Step.FINDINGS):
                 self.on_finished(self.run, report)

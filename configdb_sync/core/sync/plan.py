@@ -146,6 +146,11 @@ class NodePlan:
         return bool(self.changes)
 
     @property
+    def is_reached(self) -> bool:
+        """Whether the node responded, even if its files were unusable."""
+        return not self.is_skipped and all(error.phase != "call" for error in self.problems)
+
+    @property
     def examined_sources(self) -> tuple[str, ...]:
         """The data sources that were compared with ConfigDB. Empty if the node was skipped or failed as a whole."""
         return (*self.unchanged_sources, *(change.data_source for change in self.changes))
@@ -238,6 +243,12 @@ class Plan(NoTruthValue):
             unsafe_rows,
         ]
         return hashlib.sha256(dumps_canonical(content).encode("ascii")).hexdigest()[:16]
+
+
+def is_outage(plans: Iterable[NodePlan], missing_ids: Collection[str]) -> bool:
+    """Return whether an environment has deployed nodes, but none of them was reached."""
+    deployed = [plan for plan in plans if not (plan.is_undeployed and plan.is_skipped)]
+    return bool(deployed or missing_ids) and not any(plan.is_reached for plan in deployed)
 
 
 def sort_node_plans(plans: Iterable[NodePlan]) -> tuple[NodePlan, ...]:

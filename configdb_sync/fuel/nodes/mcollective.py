@@ -144,7 +144,7 @@ class MCollectiveNodes:
         except BusError as error:
             # Keep the nodes that were read, and report an error for each of the others.
             for node_id in pending_ids:
-                yield NodeError(error.message, hint=error.hint, node=node_id, phase="read")
+                yield NodeError(error.message, hint=error.hint, node=node_id, phase="call")
 
     def _read_in_batches(self, node_ids: Sequence[str]) -> Iterator[NodeSnapshot | NodeError]:
         """Run the first command on all nodes, and follow-up commands in small batches. Raises ``BusError``."""

@@ -182,10 +182,12 @@ WATCH_ROUNDS = sa.Table(
     sa.Column("nodes", sa.Integer),
     sa.Column("overrides", sa.Integer),
     sa.Column("expiring", sa.Integer),
+    sa.Column("overdue_at", sa.Double),
 )
 """The result of each environment's last watch cycle.
 
-``last_completed`` and the counts come from the last cycle that was able to compute a sync plan.
+``last_completed`` and the counts come from the last cycle that was able to compute a sync plan. ``overdue_at`` is
+set while the watcher runs as a service.
 """
 
 FINGERPRINTS = sa.Table(

@@ -37,7 +37,13 @@ from configdb_sync.errors import (
     UnsafeError,
 )
 from configdb_sync.infrastructure.store.runs import RUNNING, Problem, StoredRun
-from configdb_sync.operations.findings.model import JOURNAL_KINDS, NO_EARLIER_VERSION, Finding, FindingKind
+from configdb_sync.operations.findings.model import (
+    FAILED_CHECK_CODES,
+    JOURNAL_KINDS,
+    NO_EARLIER_VERSION,
+    Finding,
+    FindingKind,
+)
 
 type KeysByFile = Mapping[tuple[str, str], Sequence[KeyPath]]
 """Keys by node ID and data source."""
@@ -129,6 +135,18 @@ def collect_missing_node_findings(plan: Plan, *, can_forget: bool) -> list[Findi
         text = f"was synced before but was not found. Check that the node is running. If it was removed, {remedy}"
         findings.append(Finding(plan.environment, FindingKind.NODE_FAILED, text, node_id, cause="node not found"))
     return findings
+
+
+def build_outage_finding(environment_id: int, nodes: Iterable[NodePlan]) -> Finding:
+    """Return the finding for a sync or a check that reached none of ``nodes``. It quotes the first node's reason."""
+    reasons = (
+        f"node {node.node}: {reason}"
+        for node in nodes
+        if not node.is_undeployed
+        for reason in (*node.notes, *(error.message for error in node.problems))
+    )
+    text = f"no node could be reached ({next(reasons, 'none was found')})"
+    return Finding(environment_id, FindingKind.NODES_UNAVAILABLE, shorten_message(text))
 
 
 def collect_run_findings(
@@ -248,6 +266,8 @@ def get_findings_exit_code(findings: Iterable[Finding], failure: ConfigDBSyncErr
     kinds = {finding.kind for finding in findings}
     if failure is not None:
         return get_exit_code(failure)
+    if failed_kinds := kinds.intersection(FAILED_CHECK_CODES):
+        return max(FAILED_CHECK_CODES[kind] for kind in failed_kinds)
     if kinds & {FindingKind.NODE_FAILED, *JOURNAL_KINDS}:
         return ExitCode.PARTIAL
     if FindingKind.WITHHELD in kinds:

@@ -30,6 +30,7 @@ from configdb_sync.infrastructure.store.sync_states import clear_failures, save_
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.findings.detection import (
     abbreviate_names,
+    build_outage_finding,
     find_failed,
     find_restored_overrides,
     find_undecided,
@@ -39,21 +40,23 @@ from configdb_sync.operations.findings.detection import (
 )
 from configdb_sync.operations.findings.model import (
     DIFFERING_FILE_KINDS,
+    FAILED_CHECK_CODES,
     FILE_KINDS,
     FUEL_KINDS,
     HOLD_KINDS,
     Finding,
     FindingKind,
 )
-from configdb_sync.operations.findings.overrides import OverrideFindings, collect_hold_findings, find_stale_values
+from configdb_sync.operations.findings.overrides import (
+    OverrideFindings,
+    collect_hold_findings,
+    find_stale_values,
+    is_effective,
+)
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 lazy from configdb_sync.core.deploy.execute.option_drift import OptionEdit
 lazy from configdb_sync.core.sync.run import Run
 
-_PLAN_FAILURE_KINDS = frozenset(
-    {FindingKind.CONFIGDB_UNAVAILABLE, FindingKind.NODES_UNAVAILABLE, FindingKind.NOT_WATCHED}
-)
-"""The findings that explain why no plan could be computed."""
 _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})
 
 
@@ -66,24 +69,6 @@ def record_sync(run: Run, report: Report, load_reader_map: Callable[[], ReaderMa
     nodes: dict[str, NodeReport] = {}
     if can_evaluate_nodes(run):
         nodes = {node.plan.node: node for node in report.nodes if not node.plan.is_skipped}
-    synced_ids = {node_id for node_id, node in nodes.items() if not node.failures}
-    # An expired rule's value remains in any file that was skipped, so only a complete sync resolves its finding.
-    erased_ids = {node.plan.node for node in report.nodes if node.plan.is_undeployed}
-    is_complete = options.stage is not Stage.PRE and synced_ids | erased_ids >= set(run.nodes.list_ids())
-
-    def is_fixed(finding: Finding) -> bool:
-        if finding.node:
-            return finding.node in nodes and _is_fixed_on_node(finding, nodes[finding.node], options)
-        if finding.kind is FindingKind.OVERRIDE_EXPIRED:
-            return is_complete
-        if finding.kind is FindingKind.INTERNAL_ERROR:
-            # If a later stage of the same deployment resolved the finding, the operator would never see it.
-            is_new_attempt = options.stage in {None, Stage.PRE} and not options.is_narrowed
-            return is_new_attempt and bool(synced_ids) and not run.optional_steps.failures
-        if finding.kind in {FindingKind.PENDING, FindingKind.RUN_MISSING}:
-            return report.outcome is ExitCode.OK and not options.is_narrowed
-        return finding.kind is FindingKind.RUN_FAILED and report.outcome is ExitCode.OK
-
     store = FindingStore(run.database, run.clock)
     record_removed_nodes(store, environment_id, report.removed_ids)
     if can_evaluate_nodes(run):
@@ -92,7 +77,7 @@ def record_sync(run: Run, report: Report, load_reader_map: Callable[[], ReaderMa
         _record_skipped_nodes(store, environment_id, plans, report.missing_ids)
         for last_run in RunStore(run.database, run.clock).list_recent(environment_id, 1):
             _clear_sync_failures(store, last_run, (plan for plan in plans if plan.is_skipped))
-    if synced_ids:
+    if any(not node.failures for node in nodes.values()):
         record_existence(store, environment_id)
     unsafe_digest = None if options.is_narrowed else report.unsafe_digest
     # The other stale values are normal between the stages of a deployment, so only the watcher reports them.
@@ -102,6 +87,8 @@ def record_sync(run: Run, report: Report, load_reader_map: Callable[[], ReaderMa
         *find_undecided(environment_id, (node.plan for node in nodes.values()), unsafe_digest),
         *find_uploaded_edits(environment_id, nodes.values()),
     ]
+    if report.is_outage and can_evaluate_nodes(run):
+        findings.append(build_outage_finding(environment_id, (node.plan for node in report.nodes)))
     if options.stage is not None:
         record_plugin_state(store, environment_id, is_at_risk=False)
         # A stage can succeed despite node errors, and operators rarely read the log of a successful deployment. Report
@@ -109,7 +96,35 @@ def record_sync(run: Run, report: Report, load_reader_map: Callable[[], ReaderMa
         findings += find_failed(environment_id, {node_id: node.problems for node_id, node in nodes.items()})
     if options.stage is Stage.POST:
         findings += find_restored_overrides(environment_id, nodes.values(), cache(load_reader_map))
-    store.save(environment_id, findings, is_fixed)
+    store.save(environment_id, findings, _build_fix_filter(run, report, nodes))
+
+
+def _build_fix_filter(run: Run, report: Report, nodes: Mapping[str, NodeReport]) -> Callable[[Finding], bool]:
+    """Return a predicate that tests whether a sync fixed a problem. ``nodes`` are the nodes that it examined, by ID."""
+    options, has_succeeded = run.options, report.outcome is ExitCode.OK
+    synced_ids = {node_id for node_id, node in nodes.items() if not node.failures}
+    # An expired rule's value remains in any file that was skipped, so only a complete sync resolves its finding.
+    erased_ids = {node.plan.node for node in report.nodes if node.plan.is_undeployed}
+    is_complete = options.stage is not Stage.PRE and synced_ids | erased_ids >= set(run.nodes.list_ids())
+    # If a later stage of the same deployment resolved an internal error, the operator would never see it.
+    is_new_attempt = options.stage in {None, Stage.PRE} and not options.is_narrowed
+    is_fixed_by_kind = {
+        FindingKind.OVERRIDE_EXPIRED: is_complete,
+        FindingKind.INTERNAL_ERROR: is_new_attempt and bool(synced_ids) and not run.optional_steps.failures,
+        FindingKind.PENDING: has_succeeded and not options.is_narrowed,
+        FindingKind.RUN_MISSING: has_succeeded and not options.is_narrowed,
+        FindingKind.RUN_FAILED: has_succeeded,
+        **dict.fromkeys(FAILED_CHECK_CODES, any(node.plan.is_reached for node in nodes.values())),
+    }
+
+    def is_fixed(finding: Finding) -> bool:
+        if finding.node:
+            return finding.node in nodes and _is_fixed_on_node(finding, nodes[finding.node], options)
+        if finding.kind is FindingKind.OVERRIDE_WITHOUT_EFFECT:
+            return is_complete and bool(nodes) and is_effective(finding, (node.plan for node in nodes.values()))
+        return is_fixed_by_kind.get(finding.kind, False)
+
+    return is_fixed
 
 
 def _is_fixed_on_node(finding: Finding, node: NodeReport, options: RunOptions) -> bool:
@@ -391,7 +406,7 @@ def build_recheck_filter(plan: Plan | None) -> Callable[[Finding], bool]:
     }
 
     def was_rechecked(finding: Finding) -> bool:
-        if finding.kind in _PLAN_FAILURE_KINDS or finding.kind in _RUN_KINDS:
+        if finding.kind in FAILED_CHECK_CODES or finding.kind in _RUN_KINDS:
             return True
         if finding.kind is FindingKind.INTERNAL_ERROR:
             return False  # Only a sync repeats the step that failed.

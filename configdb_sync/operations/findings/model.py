@@ -8,6 +8,7 @@ from enum import StrEnum
 
 import msgspec
 
+from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import dumps_canonical
 from configdb_sync.basics.common.sorting import natural_sort_key
@@ -63,6 +64,12 @@ ROLLOUT_KINDS = JOURNAL_KINDS | HOLD_KINDS | {FindingKind.STAGE_MISSED}
 These findings are detected and posted to the Fuel UI even if the watcher is not running. The ``status`` command shows
 them.
 """
+FAILED_CHECK_CODES = {
+    FindingKind.NODES_UNAVAILABLE: ExitCode.NODES,
+    FindingKind.CONFIGDB_UNAVAILABLE: ExitCode.CONFIGDB,
+    FindingKind.NOT_WATCHED: ExitCode.PARTIAL,
+}
+"""The finding kinds that explain why no node could be compared with ConfigDB, and their exit codes."""
 EVENT_KINDS = frozenset({FindingKind.EDIT_UPLOADED})
 """The finding kinds that record a past event. They are stored as already resolved, so they do not trigger alerts."""
 HEADLINES = {
@@ -95,7 +102,8 @@ HEADLINES = {
 }
 """The notification headline for each finding kind."""
 UNCHECKED_TEXT, ERASED_TEXT = "could not be checked", "erased or new, and waiting for a deployment"
-"""The remarks about nodes that a check had to skip. They are not findings, because nothing is known to be wrong."""
+"""The remarks about nodes that a check had to skip. They are not findings while other nodes respond."""
+STOPPED_TEXT = "the watcher has stopped running"
 DRIFT_CHOICES = {"sync": "accept the edits", "node restore": "undo the edits"}
 """The commands that resolve drift, and their effects. Hints always list both, because the operator must choose."""
 NEXT_COMMANDS = {

@@ -135,11 +135,23 @@ class OverrideFindings:
         for warning in self.plan.warnings:
             if warning.kind is WarningKind.ORPHANED and warning.scope:
                 override = _OverrideId(warning.data_source, warning.scope, warning.key)
-                yield self._build_finding(FindingKind.OVERRIDE_WITHOUT_EFFECT, warning.message, override)
+                yield self._build_finding(FindingKind.OVERRIDE_WITHOUT_EFFECT, warning.message, override, count=0)
 
-    def _build_finding(self, kind: FindingKind, text: str, override: _OverrideId, count: int = 1) -> Finding:
+    def _build_finding(self, kind: FindingKind, text: str, override: _OverrideId, count: int) -> Finding:
         data_source, level, key = override.finding_fields
         return Finding(self.plan.environment, kind, text, data_source=data_source, level=level, key=key, count=count)
+
+
+def is_effective(finding: Finding, nodes: Iterable[NodePlan]) -> bool:
+    """Return whether the override in an ``override-without-effect`` finding now works on all of ``nodes``."""
+    # Only the watcher looks for overrides that reach no node, so a finding that counts no nodes must stay open.
+    return finding.count > 0 and not any(
+        _OverrideId(warning.data_source, warning.scope, warning.key).finding_fields
+        == (finding.data_source, finding.level, finding.key)
+        for node in nodes
+        for warning in node.warnings
+        if _PER_OVERRIDE_KINDS.get(warning.kind) is finding.kind and warning.scope
+    )
 
 
 def find_stale_values(environment_id: int, nodes: Iterable[NodePlan]) -> Iterator[Finding]:

@@ -56,6 +56,7 @@ class WatchRound:
         nodes: The number of nodes at ``last_completed``, or None.
         overrides: The number of overrides at ``last_completed``, or None.
         expiring: The number of overrides that were about to expire at ``last_completed``, or None.
+        overdue_at: The time from which the watcher service counts as stopped, or None if it is not expected to run.
     """
 
     environment: int
@@ -67,6 +68,11 @@ class WatchRound:
     nodes: int | None = None
     overrides: int | None = None
     expiring: int | None = None
+    overdue_at: datetime | None = None
+
+    def is_overdue(self, now: datetime) -> bool:
+        """Return whether the watcher service should have checked the environment again by now."""
+        return self.overdue_at is not None and self.overdue_at <= now
 
 
 @dataclass(frozen=True)
@@ -174,6 +180,7 @@ class FindingStore:
         row = {
             name: value.timestamp() if isinstance(value, datetime) else value
             for name, value in vars(watch_round).items()
+            if name != "overdue_at"
         }
         in_environment = WATCH_ROUNDS.c.environment == watch_round.environment
         updates = row if watch_round.last_completed is not None else {name: row[name] for name in _ROUND_STATUS_COLUMNS}
@@ -183,6 +190,11 @@ class FindingStore:
                 connection.execute(sa.insert(WATCH_ROUNDS).values(**row))
 
         self.database.write(update_or_insert, retry_on_conflict=True)
+
+    def set_overdue_time(self, time: datetime | None) -> None:
+        """Store when the watcher service counts as stopped. None means that it was turned off."""
+        statement = sa.update(WATCH_ROUNDS).values(overdue_at=None if time is None else time.timestamp())
+        self.database.write(lambda connection: connection.execute(statement))
 
     def read_rounds(self) -> dict[int, WatchRound]:
         """Return the result of the last watch cycle, by environment ID."""
@@ -218,7 +230,7 @@ _SELECT_FINDINGS = (
 )
 _SELECT_ROUNDS = sa.select(WATCH_ROUNDS).order_by(WATCH_ROUNDS.c.environment)
 _ROUND_STATUS_COLUMNS = ("started", "finished", "outcome", "text")
-_ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed"})
+_ROUND_TIME_COLUMNS = frozenset({"started", "finished", "last_completed", "overdue_at"})
 
 
 def _select_findings(environment_id: int | None) -> sa.Select[Any]:

@@ -192,8 +192,8 @@ def _get_client_host(master: Master, address: ListenAddress) -> str:
     return (master.read_admin_address() or "localhost") if is_wildcard else address.host
 
 
-STATUS_PAGE = Preset("status-page", ("tenants", "watch"), (), _build_page_sections)
-CONFIGDB_API = Preset("api", ("configdb",), ("tenants", "watch"), _build_api_sections)
+STATUS_PAGE = Preset("status-page", ("tenants",), (), _build_page_sections)
+CONFIGDB_API = Preset("api", ("configdb",), ("tenants",), _build_api_sections)
 
 
 def require_api_url(settings: Settings, master: Master) -> str:

@@ -95,6 +95,11 @@ class Service:
         """The unit to enable and start: the service's timer if it has one."""
         return units.TIMERS.get(self.name, units.UNITS[self.name])
 
+    @property
+    def _needs_fingerprint(self) -> bool:
+        """Whether new settings need a restart. A timer's service reads them again for each run."""
+        return self.name not in units.TIMERS
+
     def get_status(self) -> ServiceStatus:
         """Compare the unit with the settings. If the service is enabled, also validate its settings."""
         current_state, settings_error = self._read_current_state(), None
@@ -146,14 +151,15 @@ class Service:
             SYSTEMD.run(step.value, units.UNITS[self.name])
         else:
             SYSTEMD.run(step.value, self.unit)
-        if step in {UnitStep.START, UnitStep.RESTART}:
+        if step in {UnitStep.START, UnitStep.RESTART} and self._needs_fingerprint:
             # Recompute the fingerprint, because the service may have created its token file while starting.
             self._save_fingerprint(self._compute_fingerprint())
 
     def _get_desired_state(self) -> DesiredUnitState:
         if not self.is_enabled:
             return DesiredUnitState(enabled=False)
-        return DesiredUnitState(enabled=True, drop_in=self.drop_in, fingerprint=self._compute_fingerprint())
+        fingerprint = self._compute_fingerprint() if self._needs_fingerprint else None
+        return DesiredUnitState(enabled=True, drop_in=self.drop_in, fingerprint=fingerprint)
 
     def _read_current_state(self) -> UnitState:
         active_state = SYSTEMD.get_active_state(self.unit)
@@ -162,7 +168,7 @@ class Service:
             active=active_state in {"active", "reloading"},
             failed=active_state in {"failed", "activating", "deactivating"},
             drop_in=SYSTEMD.read_drop_in(self.unit),
-            fingerprint=self._load_fingerprints().get(self.name),
+            fingerprint=load_fingerprints(self.state).get(self.name) if self._needs_fingerprint else None,
             last_run_failed=self.name in units.TIMERS and SYSTEMD.get_active_state(units.UNITS[self.name]) == "failed",
         )
 
@@ -179,22 +185,24 @@ class Service:
         contents_by_path = {str(path): _read_bytes_or_empty(path) for path in (*input_files, *generated_files)}
         return units.compute_fingerprint(state.read_mask_key(), config, contents_by_path)
 
-    def _load_fingerprints(self) -> dict[str, str]:
-        try:
-            document = msgspec.json.decode(self.state.services_file.read_bytes(), type=dict)
-            return msgspec.convert(formats.SERVICE_FINGERPRINTS.read(document), dict[str, str])
-        except OSError, ValueError, msgspec.DecodeError:
-            return {}
-
     def _save_fingerprint(self, fingerprint: str) -> None:
         path = self.state.services_file
-        document = formats.SERVICE_FINGERPRINTS.add_version(self._load_fingerprints() | {self.name: fingerprint})
+        document = formats.SERVICE_FINGERPRINTS.add_version(load_fingerprints(self.state) | {self.name: fingerprint})
         try:
             write_file_atomically(path, json.dumps(document) + "\n")
         except OSError as error:
             raise ServiceError(
                 f"{path} cannot be written: {error.strerror}", hint="check the state directory"
             ) from None
+
+
+def load_fingerprints(state: StateDirectory) -> dict[str, str]:
+    """Return the fingerprint with which each service was last started, by service name."""
+    try:
+        document = msgspec.json.decode(state.services_file.read_bytes(), type=dict)
+        return msgspec.convert(formats.SERVICE_FINGERPRINTS.read(document), dict[str, str])
+    except OSError, ValueError, msgspec.DecodeError:
+        return {}
 
 
 def _iter_output_directories(state: StateDirectory, options: Mapping[str, Any]) -> Iterator[tuple[str, Path]]:

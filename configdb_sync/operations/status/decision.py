@@ -21,8 +21,16 @@ from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, DeploymentState, TrackedNode
 from configdb_sync.infrastructure.store.runs import DIED, RUNNING, Problem, StoredRun
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
-from configdb_sync.operations.findings.model import ERASED_TEXT, HEADLINES, UNCHECKED_TEXT, Finding, FindingKind
-from configdb_sync.tenants.status import Status, StatusUpdate, describe_running_sync, join_details, rank_status
+from configdb_sync.operations.findings.model import (
+    ERASED_TEXT,
+    FAILED_CHECK_CODES,
+    HEADLINES,
+    STOPPED_TEXT,
+    UNCHECKED_TEXT,
+    Finding,
+    FindingKind,
+)
+from configdb_sync.tenants.status import UNKNOWN_PREFIX, Status, StatusUpdate, describe_running_sync, join_details
 
 STATUS_BY_FINDING: Mapping[FindingKind, Status | None] = {
     FindingKind.WITHHELD: Status.ERROR,
@@ -42,9 +50,10 @@ STATUS_BY_FINDING: Mapping[FindingKind, Status | None] = {
     FindingKind.GLOBALS_STALE: Status.ACTIVE,
     FindingKind.ROLE_MISMATCH: Status.ACTIVE,
     FindingKind.INTERNAL_ERROR: Status.ACTIVE,
-    FindingKind.CONFIGDB_UNAVAILABLE: Status.ACTIVE,
-    FindingKind.NODES_UNAVAILABLE: Status.ACTIVE,
-    FindingKind.NOT_WATCHED: Status.ACTIVE,
+    # These make the status unknown. See `_explain_failed_check`.
+    FindingKind.CONFIGDB_UNAVAILABLE: None,
+    FindingKind.NODES_UNAVAILABLE: None,
+    FindingKind.NOT_WATCHED: None,
     # These repeat the nodes' problems, the last run and the key states, which are known even without the watcher.
     FindingKind.NODE_FAILED: None,
     FindingKind.RUN_FAILED: None,
@@ -61,12 +70,14 @@ _PHRASES = {
     **HEADLINES,
     FindingKind.WITHHELD: "changes are withheld until an operator has approved and synced them",
     FindingKind.DRIFT: "a file was edited, and differs from ConfigDB until the next sync",
-    FindingKind.CONFIGDB_UNAVAILABLE: "the watcher could not check the nodes, because ConfigDB was unavailable",
-    FindingKind.NODES_UNAVAILABLE: "the watcher could not check the nodes, because they were unreachable",
-    FindingKind.NOT_WATCHED: "the watcher could not check the nodes",
+    FindingKind.CONFIGDB_UNAVAILABLE: "ConfigDB was unavailable",
+    FindingKind.NODES_UNAVAILABLE: "no node could be reached",
+    FindingKind.NOT_WATCHED: "the watcher's last check failed",
     FindingKind.ENVIRONMENT_DELETED: "the environment was deleted in Fuel",
     FindingKind.PLUGIN_DISABLED: "the plugin is disabled, so Fuel's deployments remove the overrides",
 }
+_WORST_TO_BEST = (Status.ERROR, Status.BUILD, None, Status.ACTIVE)
+"""A failed check takes away only ACTIVE, because a known fault or a waiting change is true without a check."""
 _NODE_FAILURE_OUTCOMES = frozenset(
     code.name for code in (ExitCode.PARTIAL, ExitCode.UNSAFE, ExitCode.ENVIRONMENT, ExitCode.NODES)
 )
@@ -84,6 +95,7 @@ class EnvironmentFacts:
         tracked_nodes: The states of the overridden keys, by node ID, without removed and erased nodes.
         unchecked_ids: The nodes that their last sync or check skipped, for example because they were offline.
         checked_at: The time when the watcher last finished comparing the nodes with ConfigDB.
+        is_watcher_overdue: Whether the watcher service has stopped running, although nobody has turned it off.
         has_failed_nodes: Whether any node failed in the latest run.
         erased_ids: The nodes that have no settings until Fuel deploys them.
         has_removed_nodes: Whether any known node has been removed from the environment.
@@ -95,6 +107,7 @@ class EnvironmentFacts:
     tracked_nodes: Mapping[str, TrackedNode] = field(default_factory=dict)
     unchecked_ids: Collection[str] = ()
     checked_at: datetime | None = None
+    is_watcher_overdue: bool = False
     has_failed_nodes: bool = False
     erased_ids: Collection[str] = ()
     has_removed_nodes: bool = False
@@ -103,10 +116,11 @@ class EnvironmentFacts:
 class Reason(NamedTuple):
     """One cause of a status.
 
-    If ``node`` is None, it concerns all nodes. If ``sources`` is empty, it concerns all of their data sources.
+    If ``node`` is None, it concerns all nodes. If ``sources`` is empty, it concerns all of their data sources. A
+    ``status`` of None means that nobody knows whether the files match ConfigDB.
     """
 
-    status: Status
+    status: Status | None
     text: str
     node: str | None = None
     sources: Collection[str] = ()
@@ -121,12 +135,14 @@ class StatusDecision:
         run_id: The ID of the sync that is running, if any.
         reasons: The reasons by node ID (None for all nodes) and data source.
         valid_until: The time when the next rule expires, if any.
+        failed_check: Why the nodes cannot be compared with ConfigDB, or None if they can.
     """
 
     sources: Mapping[str, StatusUpdate]
     run_id: str | None = None
     reasons: Mapping[tuple[str | None, str], Sequence[Reason]] = field(default_factory=dict, repr=False)
     valid_until: datetime | None = None
+    failed_check: str | None = None
 
     def get_file_status(self, node_id: str, source: str, state: SyncState | None) -> StatusUpdate:
         """Return the status and details of one node's file. ``state`` is the file's entry in the sync matrix."""
@@ -162,7 +178,7 @@ def decide_status(facts: EnvironmentFacts, now: datetime) -> StatusDecision:
     updates = {name: _combine(reasons_by_source[name], is_synced=name in used_sources) for name in facts.owned_sources}
     expiry_times = (entry.time for node in facts.tracked_nodes.values() for entry in node.expiries)
     next_expiry = min((time for time in expiry_times if time > now), default=None)
-    return StatusDecision(updates, None, reasons_by_file, next_expiry)
+    return StatusDecision(updates, None, reasons_by_file, next_expiry, _explain_failed_check(facts))
 
 
 def _select_sources(
@@ -184,7 +200,7 @@ def _combine(reasons: Sequence[Reason], *, is_synced: bool) -> StatusUpdate:
     """Return the worst status of the reasons, and details that list them, worst first."""
     if not reasons:
         return Status.ACTIVE if is_synced else None, None
-    ordered = sorted(reasons, key=lambda reason: -rank_status(reason.status))
+    ordered = sorted(reasons, key=lambda reason: _WORST_TO_BEST.index(reason.status))
     node_ids_by_text: dict[str, set[str]] = defaultdict(set)
     for reason in ordered:
         node_ids_by_text[reason.text].update([reason.node] if reason.node else [])
@@ -200,13 +216,15 @@ def _combine(reasons: Sequence[Reason], *, is_synced: bool) -> StatusUpdate:
 def _iter_reasons(
     facts: EnvironmentFacts, sources_by_node: Mapping[str | None, set[str]], now: datetime
 ) -> Iterator[Reason]:
+    if failed_check := _explain_failed_check(facts):
+        yield Reason(None, failed_check)
     if run := facts.matrix.latest_run:
         yield from _explain_run(run, facts)
     for row in facts.matrix.rows:
         sources = sources_by_node[row.node] or sources_by_node[None]
         for problem in row.problems:
             yield from _explain_problem(row.node, problem, sources, facts.owned_sources)
-        if row.node in facts.unchecked_ids:
+        if row.node in facts.unchecked_ids and not failed_check:
             yield Reason(Status.ACTIVE, UNCHECKED_TEXT, row.node)
     for node_id in facts.erased_ids:
         yield Reason(Status.ACTIVE, ERASED_TEXT, node_id)
@@ -215,6 +233,14 @@ def _iter_reasons(
     for node_id in sorted(facts.tracked_nodes, key=natural_sort_key):
         yield from _explain_keys(node_id, facts.tracked_nodes[node_id].apply_expiries(now))
     yield from _explain_findings(facts.findings, facts.tracked_nodes.values(), sources_by_node[None])
+
+
+def _explain_failed_check(facts: EnvironmentFacts) -> str | None:
+    """Return why nobody knows whether the nodes' files still match ConfigDB, or None if they are being checked."""
+    if facts.is_watcher_overdue:
+        return UNKNOWN_PREFIX + STOPPED_TEXT
+    kinds = (finding.kind for finding in facts.findings if finding.kind in FAILED_CHECK_CODES)
+    return next((UNKNOWN_PREFIX + _PHRASES[kind] for kind in kinds), None)
 
 
 def _explain_run(run: StoredRun, facts: EnvironmentFacts) -> Iterator[Reason]:

@@ -15,6 +15,7 @@ from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.model import Finding
 from configdb_sync.operations.status.documents import DocumentReader
 from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render.single_file import render_single_file
 from configdb_sync.operations.status.views.environments import EnvironmentStatus, EnvironmentSummary, list_environments
@@ -49,6 +50,8 @@ class StatusExport:
     """The open findings of the environments."""
     skipped_nodes: Mapping[int, str] = field(default_factory=dict)
     """A description of the nodes that are erased or could not be checked, by environment ID. It may be empty."""
+    failed_checks: Mapping[int, str] = field(default_factory=dict)
+    """Why the nodes cannot be compared with ConfigDB, for each environment in which they cannot."""
     obstacles: Sequence[Obstacle] = ()
     """The reasons why deployments fail, including those of environments that have no status."""
     restorable_ids: Mapping[int, list[str]] = field(default_factory=dict)
@@ -64,10 +67,10 @@ class StatusExport:
 
     @property
     def exit_code(self) -> ExitCode:
-        """``PARTIAL`` if an environment failed, ``DRIFT`` if there are findings or pending keys, otherwise ``OK``."""
+        """``PARTIAL`` if an environment or its check failed, ``DRIFT`` for findings or pending keys, or else ``OK``."""
         statuses = {environment.status for environment in self.environments}
         has_failed_run = any(entry.has_failed_run and entry.status != "DELETED" for entry in self.environments)
-        if "ERROR" in statuses or has_failed_run or self.obstacles:
+        if "ERROR" in statuses or has_failed_run or self.obstacles or self.failed_checks:
             return ExitCode.PARTIAL
         has_findings = any(environment.finding_count for environment in self.environments)
         return ExitCode.DRIFT if has_findings or any(keys.pending for keys in self.progress.values()) else ExitCode.OK
@@ -115,6 +118,11 @@ def build_export(
     return StatusExport(
         environments,
         render_single_file(reader, environments, history.clock.now()) if with_html else None,
+        failed_checks={
+            entry.environment: text
+            for entry in environments
+            if entry.status != "DELETED" and (text := read_decision(history, entry.environment).failed_check)
+        },
         obstacles=obstacles,
         restorable_ids={entry.environment: _list_restorable_ids(registry, entry) for entry in environments},
     )

@@ -37,6 +37,7 @@ def read_decision(history: StatusHistory, environment_id: int) -> StatusDecision
     unchecked_ids = read_unchecked_ids(database, environment_id)
     checked_at = None if watch_round is None else watch_round.last_completed
     now = history.clock.now()
+    is_overdue = watch_round is not None and watch_round.is_overdue(now)
 
     def decide() -> StatusDecision:
         facts = EnvironmentFacts(
@@ -46,13 +47,22 @@ def read_decision(history: StatusHistory, environment_id: int) -> StatusDecision
             tracker.load_counted(),
             unchecked_ids,
             checked_at,
+            is_watcher_overdue=is_overdue,
             has_failed_nodes=bool(matrix.latest_run and history.runs.count_failed_nodes([matrix.latest_run.id])),
             erased_ids=ErasedNodeStore(database, environment_id).load(),
             has_removed_nodes=bool(RemovedNodeStore(database, environment_id).load()),
         )
         return decide_status(facts, now)
 
-    version = (matrix_version, owned_sources, findings, tracker.store.read_stamp(), unchecked_ids, checked_at)
+    version = (
+        matrix_version,
+        owned_sources,
+        findings,
+        tracker.store.read_stamp(),
+        unchecked_ids,
+        checked_at,
+        is_overdue,
+    )
     cache_key = ("decision", environment_id)
     decision = history.cache.get_or_compute(cache_key, version, decide)
     if decision.valid_until is None or now < decision.valid_until:

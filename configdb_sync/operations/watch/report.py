@@ -1,7 +1,7 @@
 """The results and exit code of a watch cycle, which checks each environment once."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.truth import NoTruthValue
@@ -9,6 +9,7 @@ from configdb_sync.core.overrides.report.warnings import WarningKind
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.operations.findings.detection import get_findings_exit_code
+from configdb_sync.operations.findings.model import STOPPED_TEXT
 from configdb_sync.operations.findings.store import FORGOTTEN, SKIPPED, FindingStore, WatchRound
 from configdb_sync.operations.watch.round import WatchResult
 
@@ -80,5 +81,9 @@ def read_stored_report(store: FindingStore, environment_ids: Sequence[int]) -> W
         if watch_round.outcome != FORGOTTEN and environment_id in (environment_ids or [environment_id]):
             stored_findings = tuple(store.list_open(environment_id))
             exit_code = get_findings_exit_code(stored_findings)
-            checks.append(EnvironmentCheck(WatchResult(watch_round, stored_findings, exit_code)))
+            result = WatchResult(watch_round, stored_findings, exit_code)
+            if watch_round.is_overdue(now):
+                stopped_round = replace(watch_round, outcome=SKIPPED, text=STOPPED_TEXT)
+                result = replace(result, round=stopped_round, exit_code=ExitCode.PARTIAL)
+            checks.append(EnvironmentCheck(result))
     return WatchReport(checks)

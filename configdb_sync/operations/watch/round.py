@@ -23,7 +23,7 @@ from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.sync.plan import Plan
+from configdb_sync.core.sync.plan import Plan, is_outage
 from configdb_sync.core.sync.run import Run
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.approvals import Approvals
@@ -34,6 +34,7 @@ from configdb_sync.infrastructure.store.sync_states import mark_all_unchecked
 from configdb_sync.operations.findings.detection import (
     FIXED_BY_SYNC_KINDS,
     build_error_finding,
+    build_outage_finding,
     collect_deployment_findings,
     collect_missing_node_findings,
     collect_plan_findings,
@@ -181,6 +182,10 @@ class Watch:
             environment_id, summary, self._store.list_open(environment_id)
         )
         findings = [*plan_findings.findings, *run_findings, *deployment_findings]
+        if has_outage := overrides is not None and is_outage(nodes, overrides.plan.missing_ids):
+            # If all nodes are silent, the fault is probably not in the nodes, so one finding replaces theirs.
+            other_findings = (finding for finding in findings if finding.kind is not FindingKind.NODE_FAILED)
+            findings = [build_outage_finding(environment_id, nodes), *other_findings]
         if overrides is not None:
             Approvals(self.database, self.clock).record_planned(environment_id, overrides.plan.unsafe_changes)
             if plan_findings.has_evaluated_nodes:
@@ -195,9 +200,10 @@ class Watch:
         skipped_nodes = describe_skipped_nodes(
             [node.node for node in nodes if node.is_skipped], [node.node for node in nodes if node.is_undeployed]
         )
-        text = skipped_nodes if plan_findings.failure is None else findings[0].text
-        watch_round = WatchRound(environment_id, started_at, now, exit_code.name, text)
-        if overrides is not None:
+        watch_round = WatchRound(environment_id, started_at, now, exit_code.name, skipped_nodes)
+        if overrides is None or has_outage:
+            watch_round = replace(watch_round, text=findings[0].text)
+        else:
             watch_round = replace(watch_round, last_completed=now, **self._count_nodes_and_overrides(overrides))
         return replace(self._save_round(watch_round, exit_code), overwritten_ids=plan_findings.overwritten_ids)
 

@@ -208,8 +208,7 @@ def test_removal_of_an_override_that_fuel_has_wiped_is_not_deployed(fuel: FuelCl
 
 
 def test_operator_is_told_about_nodes_that_could_not_be_checked(world: LifeCycle) -> None:
-    for node in world.nodes:
-        node["online"] = False
+    world.nodes[1]["online"] = False
     for arguments in (["watch"], ["watch", "--last"]):
-        assert world.cloud.cli(*arguments).out == "environment 5: no findings (nodes 1, 2: could not be checked)\n"
-    assert world.cloud.cli("status").err == "Environment 5: nodes 1, 2: could not be checked.\n"
+        assert world.cloud.cli(*arguments).out == "environment 5: no findings (node 2: could not be checked)\n"
+    assert world.cloud.cli("status").err == "Environment 5: node 2: could not be checked.\n"

@@ -93,6 +93,27 @@ def test_stages_succeed_and_watch_reports_a_finding(cli: CommandLine, root: Path
     assert environment["finding_count"] == 1
 
 
+@pytest.mark.parametrize("repair", ["hiera.yaml", "unset"])
+def test_sync_resolves_the_finding_only_after_the_repair(cli: CommandLine, root: Path, repair: str) -> None:
+    def list_keys() -> set[str]:
+        (environment,) = cli("watch", "--last", "--format", "json").json["environments"]
+        return {finding["key"] for finding in environment["findings"] if finding["kind"] == "override-without-effect"}
+
+    broken, complete = build_version3("astute"), build_version3("plugins/x", "astute")
+    sync(cli, root, complete)
+    set_override(cli, "size=2", "-r", "plugins/x")
+    assert cli("override", "set", "--env", 5, "--node", 9, "--new-node", "--new-key", "absent=1").code == ExitCode.OK
+    sync(cli, root, broken)
+    cli("watch")
+    for _ in range(2):
+        sync(cli, root, broken)
+        assert list_keys() == {"size", "absent"}
+    if repair == "unset":
+        assert cli("override", "unset", "--env", 5, "--all", "size").code == ExitCode.OK
+    sync(cli, root, broken if repair == "unset" else complete)
+    assert list_keys() == {"absent"}
+
+
 def test_raw_override_in_an_unread_file_is_shadowed(cli: CommandLine, root: Path) -> None:
     config = build_version5({"path": "astute.yaml"}, datadir="data")
     sync(cli, root, config)

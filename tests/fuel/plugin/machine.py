@@ -4,6 +4,7 @@ It sees only the plugin's units and a few empty targets, and has its own cgroup,
 """
 
 import contextlib
+import os
 import shutil
 import subprocess
 import time
@@ -84,12 +85,13 @@ def boot(jail: Jail) -> Iterator[Machine]:
     (jail.root / "etc/machine-id").write_text("0123456789abcdef0123456789abcdef\n")
     for name in TARGETS:
         (jail.root / f"units/{name}.target").write_text(f"[Unit]\nDescription={name}\nDefaultDependencies=no\n")
+    cgroup_name = f"configdb-sync-test-{os.getpid()}"  # Several test processes may boot at the same time.
     cgroups = [
-        hierarchy / "configdb-sync-test"
+        hierarchy / cgroup_name
         for hierarchy in (CGROUP_ROOT / "systemd", CGROUP_ROOT / "unified")
         if hierarchy.is_dir()
     ]
-    cgroups = cgroups or [CGROUP_ROOT / "configdb-sync-test"]
+    cgroups = cgroups or [CGROUP_ROOT / cgroup_name]
     try:
         for cgroup in cgroups:
             cgroup.mkdir(exist_ok=True)

@@ -43,8 +43,9 @@ def build_rpm(needs_rpm: None, tmp_path_factory: pytest.TempPathFactory) -> RpmB
             metadata = directory / "metadata.yaml"
             metadata.write_text(metadata.read_text().replace(f"version: '{__version__}'", f"version: '{version}'"))
             (directory / "deployment_scripts/configdb-sync").write_text(
-                f'#!/bin/sh\necho "$@" >> /calls\necho {version}\n'
+                f'#!/bin/sh\necho "$@" >> /calls\nls "${{0%/*}}" > /files\necho {version}\n'
             )
+            (directory / f"deployment_scripts/only-in-{version}").touch()
             for path in (*directory.glob("services/*.service"), *directory.glob("services/*.timer")):
                 path.write_text(f"# of {version}\n{path.read_text()}")
             build_plugin.run_fpb("build", directory)
@@ -127,6 +128,20 @@ def test_removing_an_inactive_version_changes_nothing(machine: Jail, build_rpm: 
     uninstall_versions(machine, "0.1")
     assert get_active_versions(machine) == {"0.2.0"}
     assert list_systemctl_verbs(machine) == []
+
+
+def test_watcher_is_started_only_by_the_first_installation(machine: Jail, build_rpm: RpmBuilder) -> None:
+    for version in ("0.1.0", "0.2.0"):
+        install_rpm(machine, build_rpm(version))
+    assert (machine.root / "calls").read_text() == "admin services install\n"
+
+
+def test_upgrade_runs_the_command_only_after_the_old_files_are_gone(machine: Jail, build_rpm: RpmBuilder) -> None:
+    install_rpm(machine, build_rpm("0.1.0"))
+    shutil.rmtree(machine.root / "etc/systemd/system/configdb-sync-watch.timer.d")
+    assert machine.rpm("--upgrade", "--nodeps", "--nosignature", build_rpm("0.1.1")).returncode == 0
+    assert (machine.root / "calls").read_text().endswith("install --upgrade\n")
+    assert [name for name in (machine.root / "files").read_text().split() if "only-in" in name] == ["only-in-0.1.1"]
 
 
 def test_removing_all_versions_leaves_no_files(machine: Jail, build_rpm: RpmBuilder) -> None:

@@ -190,7 +190,7 @@ def test_upgrade_waits_for_a_sync_and_restarts_running_services(systemd_master: 
     assert "ExecStart" in unit_file.read_text()
     calls = (systemd_master.root / "systemctl.calls").read_text().splitlines()
     units = "configdb-sync-configdb.service configdb-sync-tenants.service configdb-sync-watch.timer"
-    assert calls == ["daemon-reload", f"try-restart {units}"]
+    assert [call for call in calls if not call.startswith("show ")] == ["daemon-reload", f"try-restart {units}"]
     assert (systemd_master.root / "etc/logrotate.d/configdb-sync").read_text() == "# an operator's own\n"
 
 

@@ -11,7 +11,7 @@ from configdb_sync.infrastructure.store.runs import Problem
 from configdb_sync.infrastructure.store.sync_states import MatrixInput, SyncMatrix, build_matrix
 from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.status.decision import STATUS_BY_FINDING, EnvironmentFacts, decide_status
-from configdb_sync.tenants.status import Status
+from configdb_sync.tenants.status import UNKNOWN_PREFIX, Status
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 SOURCES = ("cluster", "node", "unused")
@@ -28,8 +28,12 @@ def test_finding_has_the_documented_status_and_reveals_nothing(kind: FindingKind
     (documented,) = re.findall(rf"^\| `{kind}` \| `?(\w*)`? ?\|", REFERENCE.read_text(), re.MULTILINE)
     finding = Finding(5, kind, "private text", "1", "node", key="private.key", count=0)
     sources = decide_status(EnvironmentFacts(build_synced_matrix(), SOURCES, [finding]), NOW).sources
-    assert (sources["cluster"], sources["unused"]) == ((Status.ACTIVE, None), (None, None))
     status, details = sources["node"]
+    if documented == "null":
+        assert (status, details.startswith(UNKNOWN_PREFIX), "private" in details) == (None, True, False)
+        assert sources["cluster"] == sources["node"]
+        return
+    assert (sources["cluster"], sources["unused"]) == ((Status.ACTIVE, None), (None, None))
     if STATUS_BY_FINDING[kind] is not None:
         assert status is Status["ACTIVE" if documented == "details" else documented]
         assert details

@@ -84,7 +84,7 @@ tests:
           - exp_labels: {severity: critical, environment: "1"}
             exp_annotations:
               summary: Environment 1 cannot be checked
-              description: ConfigDB, the message bus or Nailgun is unavailable. See `configdb-sync watch --last`.
+              description: No node responds, or ConfigDB or Nailgun is unavailable. See `configdb-sync watch --last`.
       - eval_time: 2h
         alertname: ConfigDBSyncRunFailed
         exp_alerts:

@@ -105,6 +105,7 @@ class Report(NoTruthValue):
             that changed overridden keys.
         internal_errors: The unexpected exceptions in optional steps, such as tracking, by step. They affect neither the
             files nor the exit code.
+        is_outage: Whether the sync was meant for all nodes, but reached none.
     """
 
     _truth_hint = "`exit_code` against ExitCode.OK"
@@ -124,6 +125,7 @@ class Report(NoTruthValue):
     deployment: DeploymentSummary | None = None
     removed_ids: frozenset[str] = frozenset()
     internal_errors: Mapping[Step, str] = field(default_factory=dict)
+    is_outage: bool = False
 
     @property
     def changed_keys(self) -> set[tuple[str, KeyPath]]:
@@ -201,9 +203,11 @@ class Report(NoTruthValue):
 
         If the operator must choose between a file's value and ConfigDB's value, a manual sync exits with an error,
         because the operator is there to act on it. In a deployment stage, the pending choice does not affect this exit
-        code.
+        code. Likewise, only a manual sync fails if all nodes are offline.
         """
-        return self._get_exit_code(self.problems) if self.stage is None else self.outcome
+        if self.stage is not None:
+            return self.outcome
+        return self._get_exit_code(self.problems) or (ExitCode.NODES if self.is_outage else ExitCode.OK)
 
     @property
     def outcome(self) -> ExitCode:

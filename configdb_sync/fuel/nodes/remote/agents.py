@@ -85,6 +85,7 @@ def get_agent_error(outcome: Outcome) -> NodeError | None:
             f"the node did not respond: {outcome.reason}",
             hint="try again, or test the connection with `configdb-sync doctor`",
             node=outcome.identity,
+            phase="call",
         )
     if isinstance(outcome, ErrorReply):
         return NodeError(

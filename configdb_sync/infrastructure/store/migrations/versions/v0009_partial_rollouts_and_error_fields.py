@@ -32,9 +32,10 @@ _LOCATION = re.compile(r"(?<!\S)(\w+:)?/\S+|\bnode[- ][0-9]+|\breq-[\w-]+")
 
 
 def upgrade() -> None:
-    """Add the problems' columns, and convert the existing rows."""
+    """Add the columns, and convert the existing rows."""
     for column in ("file", "error_kind"):
         op.add_column("open_problems", sa.Column(column, sa.Text))
+    op.add_column("watch_rounds", sa.Column("overdue_at", sa.Double))
     _convert_rows("tracked_nodes", sa.Column("body", EncryptedBytes), _convert_node)
     _convert_rows("rollouts", sa.Column("body", EncryptedBytes), _convert_journal)
     _convert_rows("open_problems", sa.Column("message", EncryptedText), _parse_problem)
