@@ -31,11 +31,13 @@ from configdb_sync.cli.progress import create_progress
 from configdb_sync.cli.serve_settings import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.model.expiry import format_time
-from configdb_sync.fuel.plugin.units import DEFAULT_INTERVAL
 from configdb_sync.operations.findings.model import StoredFinding, group_findings
 from configdb_sync.operations.findings.store import SKIPPED
 from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport
 from configdb_sync.operations.watch.round import WatchLimits
+
+_TIMER_INTERVAL = "15m"
+"""The default interval in ``configdb-sync-watch.timer``."""
 
 
 class AppliedSync(msgspec.Struct):
@@ -145,7 +147,7 @@ def watch(
     """
     # The systemd service checks all environments, even if the `env` setting selects a default environment.
     default_ids = [session.settings.env] if session.settings.env and not options["service"] else []
-    service_interval = session.settings.services.get("watch", {}).get("interval") or DEFAULT_INTERVAL
+    service_interval = session.settings.services.get("watch", {}).get("interval") or _TIMER_INTERVAL
     watcher = Watcher(
         session=session,
         environment_ids=environments or default_ids,
@@ -212,7 +214,8 @@ def _build_watched_environment(check: EnvironmentCheck) -> WatchedEnvironment:
     watch_round, sync = check.result.round, None
     if (report := check.sync_report) is not None:
         sync = AppliedSync(report.run_id, report.exit_code.name, report.uploads, report.writes, report.default_source)
-    fields = asdict(watch_round) | {"text": add_environment(watch_round.text, watch_round.environment)}
+    fields = asdict(watch_round)
+    fields["text"] = add_environment(watch_round.text, watch_round.environment)
     del fields["overdue_at"]
     return WatchedEnvironment(
         **fields,

@@ -17,8 +17,6 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 UNITS = {service: f"configdb-sync-{service}.service" for service in SERVICES}
 TIMERS = {"watch": "configdb-sync-watch.timer"}
 """Services that run periodically. Their timer is enabled and started instead of the service."""
-DEFAULT_INTERVAL = "15m"
-"""The interval in the watcher's timer unit."""
 
 
 def render_timer_drop_in(interval_seconds: float) -> str:
