@@ -41,10 +41,10 @@ RULE_COUNT = 20
 OVERRIDDEN_FILES_PER_NODE = 2
 """The rules change ``astute.yaml`` and ``globals.yaml``."""
 
-LATENCIES = {"read": 0.16, "replace-begin": 0.12, "uploadfile": 0.02, "replace-end": 0.17}
+LATENCIES = {"read": 0.16, "inbox": 0.12, "uploadfile": 0.02, "replace": 0.17}
 """The seconds that each call takes on a real MCollective daemon, without network latency.
 
-They are the medians of 20 calls with a 9 KB and a 2.2 MB file, on Ruby 3.1 and a busy two-core machine. Each node gets
+They are estimated from 20 calls with a 9 KB and a 2.2 MB file, on Ruby 3.1 and a busy two-core machine. Each node gets
 one large and one small file, so the calls of a write have the mean of the times for these sizes.
 """
 

@@ -58,10 +58,8 @@ class TreePair:
         self.node = node
         self.tree = Tree(load_tree(node))
         simulation = SimulatedNodes({"46": self.tree}, SIGNER)
-        tokens = iter(f"{number:08x}" for number in range(1000))
-        options: dict[str, Any] = {"env": 16, "generate_token": lambda: next(tokens)}
-        self.real = MCollectiveNodes(ShellRpc(), root=str(node), **options)
-        self.simulated = MCollectiveNodes(DirectRpc(simulation), **options)
+        self.real = MCollectiveNodes(ShellRpc(), env=16, root=str(node))
+        self.simulated = MCollectiveNodes(DirectRpc(simulation), env=16)
 
     def run_and_compare(self, operation: Callable[[MCollectiveNodes], Outcome]) -> Outcome:
         """Run an operation on both trees, assert that the results and trees are equal, and return the result."""

@@ -111,7 +111,7 @@ class InstalledServices(ShellRpc):
         if "cmd" not in data:
             return super().call_node(identity, agent, action, data)
         root = f"{self.root}/{identity}"
-        if shlex.split(data["cmd"])[7:9] == ["python", "describe"]:  # timeout -k 5 60 sh -c TEXT NAME
+        if shlex.split(data["cmd"])[7:10:2] == ["python", "describe"]:  # timeout -k 5 60 sh -c TEXT NAME INBOX ACTION
             self.asked_ids.append(identity)
         command = re.sub(r'"(/etc/|/var/)', rf'"{root}\1', data["cmd"])
         command = command.replace(" /var/run/", f" {self.root}/tmp/")

@@ -5,7 +5,6 @@ files and clock without writing anything.
 """
 
 import contextlib
-import secrets
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 
@@ -73,7 +72,6 @@ class MCollectiveNodes:
         expected_ids: Discovery ends early once all of these nodes have replied.
         awaited_ids: If any of these nodes does not reply, discovery is repeated once with a longer timeout.
         root: A prefix for all paths on the nodes, used in tests.
-        generate_token: A function that returns eight random hex digits.
     """
 
     def __init__(
@@ -88,7 +86,6 @@ class MCollectiveNodes:
         awaited_ids: Collection[str] = (),
         limits: ReadLimits | None = None,
         root: str = "",
-        generate_token: Callable[[], str] = lambda: secrets.token_hex(4),
     ) -> None:
         self._limits = limits or ReadLimits()
         self._rpc = rpc
@@ -98,7 +95,6 @@ class MCollectiveNodes:
         self._discovery_timeout = discovery_timeout
         self._expected_ids = expected_ids
         self._awaited_ids = frozenset(awaited_ids)
-        self._generate_token = generate_token
         self._splitter = DocumentSplitter()
 
     @property
@@ -200,7 +196,7 @@ class MCollectiveNodes:
             raise
 
     def _create_writer(self, node_id: str) -> RemoteFileWriter:
-        return RemoteFileWriter(self._agents, self._commands, node_id, self._generate_token, self._splitter)
+        return RemoteFileWriter(self._agents, self._commands, node_id, self._splitter)
 
 
 def _advance_reader(

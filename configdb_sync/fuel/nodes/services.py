@@ -1,5 +1,6 @@
 """Check and restart the services on nodes over MCollective."""
 
+import gzip
 import json
 import re
 from collections import defaultdict
@@ -21,16 +22,15 @@ from configdb_sync.fuel.nodes.option_definitions import (
     build_describe_upload,
     parse_descriptions,
 )
-from configdb_sync.fuel.nodes.remote.agents import Agents, get_agent_error
+from configdb_sync.fuel.nodes.remote.agents import Agents
 from configdb_sync.fuel.nodes.remote.command_output import (
     describe_command_failure,
-    match_lines,
     split_check_outputs,
     split_lines,
 )
 from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
+from configdb_sync.fuel.nodes.remote.inbox import send_to_inboxes
 from configdb_sync.fuel.nodes.remote.programs import (
-    UPLOAD_FILE,
     build_call_arguments,
     build_daemons_arguments,
     build_probes_program,
@@ -247,23 +247,18 @@ class NodeServices:
         parse: Callable[[str, list[str]], T],
         timeout: float,
     ) -> dict[str, T | NodeError]:
-        """Upload option values to the nodes, and then run an action that uses them.
-
-        The values are not passed as arguments, because command lines are visible in the process list.
-        """
-        errors, arguments, uploads = {}, {}, {}
-        for node_id, inbox in self._run("inbox", dict.fromkeys(requests, ()), _parse_directory, self.timeout).items():
-            if isinstance(inbox, NodeError):
-                errors[node_id] = inbox
-            else:
-                arguments[node_id] = build_call_arguments(action, requests[node_id], inbox)
-                uploads[node_id] = f"{inbox}/{UPLOAD_FILE}", json.dumps(values[node_id]).encode()
-        if uploads:
-            with self.connect() as rpc:
-                for outcome in Agents(rpc, self.timeout).upload_each(uploads):
-                    if error := get_agent_error(outcome):
-                        errors[outcome.identity] = error
-                        del arguments[outcome.identity]
+        """Send option values to the nodes' inboxes, and then run an action that uses them."""
+        if not requests:
+            return {}
+        uploads = {node_id: gzip.compress(json.dumps(values[node_id]).encode()) for node_id in requests}
+        with self.connect() as rpc:
+            inboxes = send_to_inboxes(Agents(rpc, self.timeout), CommandBuilder(max(1, round(self.timeout))), uploads)
+        errors = {node_id: inbox for node_id, inbox in inboxes.items() if isinstance(inbox, NodeError)}
+        arguments = {
+            node_id: build_call_arguments(action, requests[node_id], inbox)
+            for node_id, inbox in inboxes.items()
+            if isinstance(inbox, str)
+        }
         return {**errors, **self._run("python", arguments, parse, timeout)}
 
     def _run[T](
@@ -303,11 +298,6 @@ def _build_check_arguments(checks: Mapping[str, Sequence[str]]) -> list[str]:
     for name, arguments in checks.items():
         words += [name, builder.build_command(f"health-{name}", *arguments)]
     return words
-
-
-def _parse_directory(_node_id: str, lines: list[str]) -> str:
-    (match,) = match_lines(re.compile(r"/[ -~]{1,200}"), lines)
-    return match[0]
 
 
 def _parse_health(_node_id: str, lines: list[str]) -> HealthSample:

@@ -19,6 +19,7 @@ from configdb_sync.fuel.nodes.services import NodeServices
 from tests.fuel.nodes.shell import PATH, emulate_upload, run_command
 from tests.peers.node_python import ensure_node_python
 from tests.support.rpc import SequentialRpc
+from tests.support.tools import require_tool
 from tests.support.waiting import wait_until
 
 _UNSHARE = ("unshare", "--net", "--mount", "--uts", "--ipc", "--pid", "--kill-child", "--mount-proc")
@@ -128,6 +129,7 @@ def run_container(node_id: str) -> Iterator[Container]:
     """Run a node whose host name is not Fuel's default, or skip the test."""
     if os.geteuid() != 0:
         pytest.skip("needs root")
+    require_tool("openssl")
     command = [*_UNSHARE, "sh", "-ec", _INIT, "init", f"host{node_id}.test", str(ensure_node_python())]
     # In a session of its own, the node does not get the terminal's Ctrl-C. It ends when this block closes its input.
     with subprocess.Popen(

@@ -15,6 +15,7 @@ from configdb_sync.fuel.nodes.remote.command_output import CommandOutput
 from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
 from configdb_sync.fuel.nodes.remote.reading import RemoteNodeReader
 from tests.support.rpc import SequentialRpc
+from tests.support.tools import require_tool
 
 SHELL = os.environ.get("CONFIGDB_SYNC_TEST_SHELL", "/bin/sh")
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -74,7 +75,9 @@ class ShellRpc(SequentialRpc):
             return outcome
         if agent != "execute_shell_command":
             return emulate_upload(identity, data)
-        output = run_command(data["cmd"], self.path, environ=self.environ)
+        # Without root, a missing OpenSSL is unpacked outside the system's directories.
+        search_path = self.path.replace(PATH, f"{PATH}:{Path(require_tool('openssl')).parent}")
+        output = run_command(data["cmd"], search_path, environ=self.environ)
         return Reply(identity, {"stdout": output.stdout, "stderr": output.stderr, "exit_code": output.exit_code})
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:

@@ -46,13 +46,13 @@ def mount_or_skip(image: Path, mount_point: Path) -> None:
 
 
 def snapshot_after_power_failure(disk: Path) -> dict[str, Any]:
-    """Return the tree that would be on the disk if the power failed now."""
+    """Return the node's ``/etc`` as it would be on the disk if the power failed now."""
     copy, mount_point = disk.parent / "copy", disk.parent / "copied"
     shutil.copyfile(disk.parent / "disk", copy)
     mount_point.mkdir(exist_ok=True)
     mount_or_skip(copy, mount_point)
     try:
-        return snapshot_tree(mount_point / "node-46")
+        return snapshot_tree(mount_point / "node-46/etc")
     finally:
         subprocess.run(["umount", str(mount_point)], check=True)
 
@@ -78,13 +78,13 @@ def test_replace_create_and_remove_are_durable(disk: Path, open_nodes: Callable[
     assert isinstance(node_snapshot, NodeSnapshot)
 
     nodes.write("46", "astute.yaml", NEW_CONTENT, node_snapshot.files["astute.yaml"])
-    assert snapshot_after_power_failure(disk) == snapshot_tree(node_dir)
+    assert snapshot_after_power_failure(disk) == snapshot_tree(node_dir / "etc")
 
     created_file = nodes.write("46", "override/node/new.yaml", NEW_CONTENT, None)
-    assert snapshot_after_power_failure(disk) == snapshot_tree(node_dir)
+    assert snapshot_after_power_failure(disk) == snapshot_tree(node_dir / "etc")
 
     nodes.remove("46", created_file)
-    assert snapshot_after_power_failure(disk) == snapshot_tree(node_dir)
+    assert snapshot_after_power_failure(disk) == snapshot_tree(node_dir / "etc")
     assert not (node_dir / "etc/hiera/override").exists()
 
 
@@ -93,7 +93,7 @@ def test_unsynced_write_is_lost(disk: Path) -> None:
     node_dir = create_node(disk)
     os.sync()
     (node_dir / "etc/hiera/override.yaml").write_bytes(NEW_CONTENT)
-    assert snapshot_after_power_failure(disk) != snapshot_tree(node_dir)
+    assert snapshot_after_power_failure(disk) != snapshot_tree(node_dir / "etc")
 
 
 def test_fsync_failure_is_a_file_error(tmp_path: Path) -> None:

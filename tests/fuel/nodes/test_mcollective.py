@@ -164,7 +164,7 @@ def test_override_file_is_created_and_removed(
 def test_secrets_stay_out_of_process_lists_and_output(
     lab: Laboratory, nodes_dir: Path, run_over_bus: Callable[..., Any], cli: CommandLine, tmp_path: Path
 ) -> None:
-    """The daemon's log on the node is not checked, because it is outside our control, as documented."""
+    """``tests/isolation/test_logs.py`` searches the logs."""
     assert run_over_bus("sync").code == 0
     target_options = ("--env", ENVIRONMENT, "-r", "globals", "--level", "nodes=121")
     secret_options = ("--key", "canary_password", "--value-file", "-", "--type", "str")
@@ -232,13 +232,13 @@ def test_compressed_write_arrives_intact(
     """An empty file, a small one, and 2 MB of non-ASCII text each take one upload of less than 500 KB."""
     content = "".join(f"node-{number}: {{name: \N{SNOWMAN}, role: compute}}\n" for number in range(line_count)).encode()
     upload_sizes: list[int] = []
-    upload = Agents.upload
+    upload = Agents.upload_each
 
-    def record_upload(self: Agents, part_path: str, part: bytes, *arguments: Any, **options: Any) -> Iterator[Outcome]:
-        upload_sizes.append(len(part))
-        return upload(self, part_path, part, *arguments, **options)
+    def record_upload(self: Agents, files: dict[str, tuple[str, bytes]]) -> Iterator[Outcome]:
+        upload_sizes.extend(len(part) for _, part in files.values())
+        return upload(self, files)
 
-    monkeypatch.setattr(Agents, "upload", record_upload)
+    monkeypatch.setattr(Agents, "upload_each", record_upload)
     file = nodes.write("121", path, content, read_file(nodes, path) if path == "astute.yaml" else None)
     assert (nodes_dir / "121/root" / file.target.lstrip("/")).read_bytes() == content
     assert len(upload_sizes) == 1
@@ -286,18 +286,19 @@ def test_concurrent_reader_sees_only_complete_files(nodes_dir: Path, nodes: MCol
 def test_daemon_killed_before_the_rename_leaves_the_old_file(
     lab: Laboratory, nodes_dir: Path, nodes: MCollectiveNodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The next write removes the temporary directory."""
     node = lab.nodes["121"]
     file = read_file(nodes, "globals.yaml")
-    upload = Agents.upload
+    upload = Agents.upload_each
 
-    def upload_and_kill(self: Agents, *arguments: Any, **options: Any) -> list[Outcome]:
-        outcomes = list(upload(self, *arguments, **options))
+    def upload_and_kill(self: Agents, files: dict[str, tuple[str, bytes]]) -> list[Outcome]:
+        outcomes = list(upload(self, files))
+        # The laboratory's nodes share this machine's /var/run.
+        shutil.rmtree(Path(files["121"][0]).parent)
         node.process.kill()
         silence.enter_context(expect_replies_only_from())
         return outcomes
 
-    monkeypatch.setattr(Agents, "upload", upload_and_kill)
+    monkeypatch.setattr(Agents, "upload_each", upload_and_kill)
     short_timeout_nodes = MCollectiveNodes(nodes._rpc, env=ENVIRONMENT, timeout=SILENCE_SECONDS)
     message = r"node 121, file globals\.yaml: cannot be written: the node did not respond"
     with ExitStack() as silence, pytest.raises(NodeFileError, match=message):
@@ -305,7 +306,6 @@ def test_daemon_killed_before_the_rename_leaves_the_old_file(
     monkeypatch.undo()
     path = nodes_dir / "121/root/etc/hiera/globals.yaml"
     assert path.read_bytes() == file.content
-    assert len(list(path.parent.glob(".configdb-sync.*"))) == 1
     node.process.start()
     lab.wait_for_nodes(["121"])
     nodes.write("121", "globals.yaml", b"ours: 1\n", file)

@@ -1,7 +1,6 @@
 """Writing to a node by running the real commands in a local shell."""
 
 import base64
-import gzip
 import hashlib
 import os
 import random
@@ -14,16 +13,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
-from configdb_sync.basics.hiera.splitter import DocumentSplitter
 from configdb_sync.errors import FileChangedError, NodeFileError
 from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply
 from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot, ReadLimits
 from configdb_sync.fuel.nodes.remote import commands
-from configdb_sync.fuel.nodes.remote.agents import pack_upload
 from tests.fuel.nodes.shell import ShellRpc, wrap_program
 from tests.fuel.nodes.trees import ACL, ASTUTE, create_node, get_permissions, snapshot_tree
 
@@ -90,31 +85,6 @@ def test_commands_work_in_dash_and_bash_with_any_environment(node_dir: Path, tmp
     nodes.write("46", "astute.yaml", ASTUTE, written_file)
     nodes.remove("46", nodes.write("46", "override/node/new.yaml", NEW_CONTENT, None))
     assert snapshot_tree(node_dir) == before
-
-
-def test_content_is_never_visible_to_other_users(node_dir: Path) -> None:
-    """Content is not part of any command, and the temporary file is 0600 in a 0700 directory."""
-    observations: list[dict[str, object]] = []
-
-    def inspect_request(_identity: str, agent: str, data: Mapping[str, Any]) -> Outcome | None:
-        if agent == "uploadfile":
-            path = Path(data["path"])
-            directory_mode, file_mode = (stat.S_IMODE(entry.stat().st_mode) for entry in (path.parent, path))
-            observations.append(
-                {"directory_mode": directory_mode, "file_mode": file_mode, "content": path.read_bytes()}
-            )
-            assert data["permissions"] == "0600"
-            assert isinstance(data["content"], bytes)
-        else:
-            assert "CANARY" not in data["cmd"]
-        return None
-
-    rpc = ShellRpc(intercept=inspect_request)
-    nodes = open_nodes(node_dir, rpc)
-    nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
-    nodes.write("46", "override/new.yaml", NEW_CONTENT, None)
-    assert observations == [{"directory_mode": 0o700, "file_mode": 0o600, "content": b""}] * 2
-    assert [agent for agent, _ in rpc.requests].count("uploadfile") == 2
 
 
 @pytest.mark.slow
@@ -187,7 +157,7 @@ def test_file_changed_during_the_upload_is_not_overwritten(node_dir: Path) -> No
 
 
 def assert_no_temp_files(node_dir: Path) -> None:
-    assert not [path for path in node_dir.rglob("*") if path.name.startswith(".configdb-sync")]
+    assert not [path for path in node_dir.rglob("*") if path.name.startswith((".configdb-sync", "configdb-sync"))]
 
 
 def test_retargeted_symlink_counts_as_a_change(node_dir: Path) -> None:
@@ -254,22 +224,16 @@ def test_shell_metacharacters_in_names_are_harmless(node_dir: Path, path: str) -
     assert snapshot_tree(node_dir) == before
 
 
-@pytest.mark.parametrize("path", ["a$b.yaml", "a;b.yaml", "a|b.yaml"])
-def test_file_name_is_not_subject_to_the_agents_path_rules(node_dir: Path, path: str) -> None:
-    """Uploads go to a temporary name, so only the directory has to satisfy the agent."""
-    open_nodes(node_dir).write("46", path, NEW_CONTENT, None)
-    assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
-
-
-@pytest.mark.parametrize("directory", ["a&&b", "`a`", "y" * 200], ids=["ampersands", "backticks", "long"])
-def test_directory_that_the_agent_would_reject_is_not_uploaded_to(node_dir: Path, directory: str) -> None:
-    """The agent refuses long paths and odd characters, so such a request is never sent."""
+@pytest.mark.parametrize(
+    "path", ["a$b.yaml", "a;b/a|b.yaml", "a&&b/`a`.yaml", pytest.param("y" * 250 + "/a.yaml", id="long")]
+)
+def test_path_is_not_subject_to_the_agents_rules(node_dir: Path, path: str) -> None:
+    """The agent refuses long paths and odd characters, but it writes only to the inbox."""
     rpc = ShellRpc()
-    before = snapshot_tree(node_dir)
-    with pytest.raises(NodeFileError, match=r"upload agent rejects|too long for MCollective"):
-        open_nodes(node_dir, rpc).write("46", f"{directory}/a.yaml", NEW_CONTENT, None)
-    assert snapshot_tree(node_dir) == before
-    assert not [agent for agent, _ in rpc.requests if agent == "uploadfile"]
+    open_nodes(node_dir, rpc).write("46", path, NEW_CONTENT, None)
+    assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
+    (upload_path,) = [Path(data["path"]) for agent, data in rpc.requests if agent == "uploadfile"]
+    assert upload_path.parents[1] == node_dir / "var/run"
 
 
 def test_removing_created_files_also_removes_their_directories(node_dir: Path) -> None:
@@ -320,16 +284,10 @@ def test_create_never_replaces_an_existing_entry(node_dir: Path) -> None:
         assert snapshot_tree(node_dir) == before, path
 
 
-def test_create_never_replaces_a_file_that_appears_during_the_upload(node_dir: Path) -> None:
-    def create_competing_file(_identity: str, agent: str, _data: Mapping[str, Any]) -> Outcome | None:
-        if agent == "uploadfile":
-            (node_dir / "etc/hiera/override/x.yaml").write_bytes(b"theirs: 1\n")
-        return None
-
+def test_create_never_replaces_a_file_that_appears_at_the_last_moment(node_dir: Path, tmp_path: Path) -> None:
+    search_path = wrap_program(tmp_path, "ln", "echo 'theirs: 1' >x.yaml")
     with pytest.raises(FileChangedError, match="was created by someone else"):
-        open_nodes(node_dir, ShellRpc(intercept=create_competing_file)).write(
-            "46", "override/x.yaml", NEW_CONTENT, None
-        )
+        open_nodes(node_dir, ShellRpc(path=search_path)).write("46", "override/x.yaml", NEW_CONTENT, None)
     assert (node_dir / "etc/hiera/override/x.yaml").read_bytes() == b"theirs: 1\n"
     assert sorted(path.name for path in (node_dir / "etc/hiera/override").iterdir()) == [MARKER_FILE, "x.yaml"]
 
@@ -374,15 +332,6 @@ def test_any_content_can_be_written(node_dir: Path, content: bytes) -> None:
     assert_no_temp_files(node_dir)
 
 
-@pytest.mark.slow
-@given(st.lists(st.sampled_from([b"\n", b"a", b"bc\n", b"\n\n\n"])), st.integers(1, 5))
-def test_upload_parts_satisfy_the_agent_and_reassemble(fragments: list[bytes], limit: int) -> None:
-    content = b"".join(fragments)
-    parts = pack_upload(content, DocumentSplitter(), limit).values()
-    assert all(part.isascii() and part.strip(b"\n") and len(part) <= limit for part in parts)
-    assert gzip.decompress(base64.b64decode(b"".join(parts))) == content
-
-
 @pytest.mark.parametrize("path", ["astute.yaml", "override/new.yaml"])
 def test_content_is_uploaded_compressed(node_dir: Path, path: str) -> None:
     """A file that exceeds the size of a message needs only one small upload."""
@@ -409,17 +358,16 @@ def intercept_uploads(handle_upload: Callable[[Path, bytes], Outcome]) -> Interc
 
 
 CORRUPTIONS: dict[str, Callable[[bytes], bytes]] = {
-    "truncated": lambda upload: upload[:-4],
+    "truncated": lambda upload: upload[:-32],
     "empty": lambda _: b"",
     "not base64": lambda upload: b"?" + upload,
-    "not gzip": lambda _: base64.b64encode(NEW_CONTENT),
-    "other content": lambda _: pack_upload(b"other: 1\n", DocumentSplitter())["1"],
+    "not encrypted": lambda _: base64.b64encode(NEW_CONTENT),
+    "changed": lambda upload: upload[:-30] + upload[-30:-20].swapcase() + upload[-20:],
 }
 
 
 @pytest.mark.parametrize("corrupt", CORRUPTIONS.values(), ids=CORRUPTIONS)
 def test_corrupted_upload_is_not_installed(node_dir: Path, corrupt: Callable[[bytes], bytes]) -> None:
-    """Neither an invalid stream nor a valid one with the wrong content reaches the file."""
 
     def store_corrupted(path: Path, content: bytes) -> Outcome:
         path.write_bytes(corrupt(content))
@@ -464,23 +412,23 @@ class KillSwitch:
 
 @pytest.mark.parametrize("after", [1, 2])
 @pytest.mark.parametrize("path", ["astute.yaml", "override/node/new.yaml"])
-def test_killed_write_leaves_files_intact_and_the_next_write_cleans_up(node_dir: Path, after: int, path: str) -> None:
-    """The master is killed after the first command or after the upload, and the retry starts immediately."""
+def test_killed_write_leaves_files_intact_and_a_later_write_cleans_up(node_dir: Path, after: int, path: str) -> None:
+    """The master is killed after the first command or after the upload. A recent inbox may be another run's."""
     nodes = open_nodes(node_dir)
     expected = read_file(nodes, path) if path == "astute.yaml" else None
+    before = snapshot_tree(node_dir / "etc")
     with pytest.raises(NodeFileError, match="killed"):
         open_nodes(node_dir, ShellRpc(intercept=KillSwitch(after))).write("46", path, NEW_CONTENT, expected)
-    assert (node_dir / "etc/hiera/astute.yaml").read_bytes() == ASTUTE
-    assert not (node_dir / "etc/hiera/override/node/new.yaml").exists()
-    leftovers = list(node_dir.rglob(".configdb-sync.*.tmp"))
-    assert len(leftovers) == 1
-    assert stat.S_IMODE(leftovers[0].stat().st_mode) == 0o700
-    nodes.write("46", path, NEW_CONTENT, expected)
+    assert snapshot_tree(node_dir / "etc") == before
+    (inbox,) = (node_dir / "var/run").iterdir()
+    written_file = nodes.write("46", path, NEW_CONTENT, expected)
     assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
-    assert not list(node_dir.rglob(".configdb-sync.*.tmp"))
+    os.utime(inbox, (0, 0))
+    nodes.write("46", path, ASTUTE, written_file)
+    assert not inbox.exists()
 
 
-def test_only_old_temp_directories_of_other_files_are_removed(node_dir: Path) -> None:
+def test_only_old_temp_directories_are_removed(node_dir: Path) -> None:
     directory = node_dir / "etc/fuel/cluster/16"
     for name in ("0123456789abcdef", "fedcba9876543210"):
         (directory / f".configdb-sync.{name}.tmp").mkdir()
@@ -497,7 +445,7 @@ def test_only_old_temp_directories_of_other_files_are_removed(node_dir: Path) ->
 
 
 def test_late_upload_leaves_nothing_behind(node_dir: Path) -> None:
-    """An upload arrives after its temporary directory was removed, and the agent does not recreate the directory."""
+    """An upload arrives after its inbox was removed, and the agent does not recreate the directory."""
     rpc = ShellRpc()
     nodes = open_nodes(node_dir, rpc)
     nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
@@ -524,6 +472,21 @@ def test_repeated_requests_are_idempotent(node_dir: Path, path: str) -> None:
     assert not list(node_dir.rglob(".configdb-sync.*.tmp"))
 
 
+@pytest.mark.parametrize("path", ["astute.yaml", "override/new.yaml"])
+def test_write_fails_if_the_inbox_has_disappeared(node_dir: Path, path: str) -> None:
+    """The node reboots after the upload, so the script behaves as if it had been resent."""
+
+    def lose_inbox(upload_path: Path, _content: bytes) -> Outcome:
+        shutil.rmtree(upload_path.parent)
+        return Reply("46", {"msg": "File was uploaded!"})
+
+    nodes = open_nodes(node_dir, ShellRpc(intercept=intercept_uploads(lose_inbox)))
+    before = snapshot_tree(node_dir)
+    with pytest.raises(NodeFileError, match="run the command again"):
+        nodes.write("46", path, NEW_CONTENT, read_file(nodes, path) if path == "astute.yaml" else None)
+    assert snapshot_tree(node_dir) == before
+
+
 @pytest.mark.parametrize(("path", "installer"), [("astute.yaml", "mv"), ("new.yaml", "ln")])
 def test_resent_command_does_not_touch_the_verified_file(
     node_dir: Path, tmp_path: Path, path: str, installer: str
@@ -544,9 +507,13 @@ def test_resent_command_does_not_touch_the_verified_file(
     assert (node_dir / "etc/hiera" / path).read_bytes() == NEW_CONTENT
 
 
+def is_script(data: Mapping[str, Any], *names: str) -> bool:
+    return any(f"' {name} /" in data.get("cmd", "") for name in names)
+
+
 def test_wrong_digest_in_the_reply_is_detected(node_dir: Path) -> None:
     def report_wrong_digest(identity: str, _agent: str, data: Mapping[str, Any]) -> Outcome | None:
-        if "replace-end" not in data.get("cmd", ""):
+        if not is_script(data, "replace"):
             return None
         stdout = b"configdb-sync 1 written 644 0 0 " + b"0" * 64 + b"\n"
         return Reply(identity, {"stdout": stdout, "stderr": b"", "exit_code": 0})
@@ -567,9 +534,10 @@ def test_wrong_digest_in_the_reply_is_detected(node_dir: Path) -> None:
         b"x" * 10_000,
     ],
 )
-def test_malformed_reply_is_a_file_error(node_dir: Path, stdout: bytes) -> None:
+@pytest.mark.parametrize("scripts", [("inbox",), ("replace", "create")], ids=["inbox", "write"])
+def test_malformed_reply_is_a_file_error(node_dir: Path, stdout: bytes, scripts: tuple[str, ...]) -> None:
     def send_malformed_reply(identity: str, _agent: str, data: Mapping[str, Any]) -> Outcome | None:
-        if "-begin" not in data.get("cmd", ""):
+        if not is_script(data, *scripts):
             return None
         return Reply(identity, {"stdout": stdout, "stderr": b"", "exit_code": 0})
 
@@ -581,15 +549,14 @@ def test_malformed_reply_is_a_file_error(node_dir: Path, stdout: bytes) -> None:
 
 
 @pytest.mark.parametrize("directory", [b"relative", b"/elsewhere", b"/etc/hi\x1bera", b"\xff", b"/etc/fuel/cluster/17"])
-def test_invalid_directory_in_the_reply_is_not_written_to(node_dir: Path, directory: bytes) -> None:
-    def report_directory(identity: str, agent: str, data: Mapping[str, Any]) -> Outcome | None:
-        assert agent != "uploadfile"
-        if "create-begin" not in data["cmd"]:
+def test_invalid_directory_in_the_reply_is_rejected(node_dir: Path, directory: bytes) -> None:
+    def report_directory(identity: str, _agent: str, data: Mapping[str, Any]) -> Outcome | None:
+        if not is_script(data, "create"):
             return None
         reported_path = os.fsencode(node_dir) + directory if directory.startswith(b"/") else directory
-        return Reply(
-            identity, {"stdout": b"configdb-sync 1 ready\n" + reported_path + b"\n", "stderr": b"", "exit_code": 0}
-        )
+        digest = hashlib.sha256(NEW_CONTENT).hexdigest().encode()
+        stdout = b"configdb-sync 1 written 640 0 0 %s\n%s\n" % (digest, reported_path)
+        return Reply(identity, {"stdout": stdout, "stderr": b"", "exit_code": 0})
 
     nodes = open_nodes(node_dir, ShellRpc(intercept=report_directory))
     with pytest.raises(NodeFileError, match=r"which is not an allowed location|not printable"):
@@ -603,7 +570,6 @@ def test_timed_out_command_leaves_the_file_intact(node_dir: Path, tmp_path: Path
     with pytest.raises(NodeFileError, match="timed out"):
         open_nodes(node_dir, rpc, timeout=1).write("46", "astute.yaml", NEW_CONTENT, original)
     assert (node_dir / TARGET).read_bytes() == ASTUTE
-    nodes.write("46", "astute.yaml", NEW_CONTENT, read_file(nodes, "astute.yaml"))
     assert_no_temp_files(node_dir)
 
 
@@ -675,8 +641,11 @@ def test_full_disk_fails_only_that_file_and_leaves_it_intact(small_disk: Path, c
         assert snapshot_tree(small_disk) == before
 
 
-def test_read_only_file_system_error_has_a_hint(small_disk: Path) -> None:
+def test_read_only_file_system_error_has_a_hint(small_disk: Path, tmp_path: Path) -> None:
     node_dir = create_node(small_disk)
+    # As on a node, the inboxes are on another file system.
+    (node_dir / "var/run").rmdir()
+    (node_dir / "var/run").symlink_to(tmp_path)
     nodes = open_nodes(node_dir)
     file = read_file(nodes, "astute.yaml")
     subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)

@@ -27,6 +27,7 @@ def create_node(root: Path, node_id: str = "46", env: int = 16, *, absolute: boo
     cluster.mkdir(parents=True)
     (cluster / "astute.yaml").write_bytes(ASTUTE)
     (node_dir / "etc/hiera").mkdir()
+    (node_dir / "var/run").mkdir(parents=True)
     if absolute:
         (node_dir / "etc/hiera/astute.yaml").symlink_to("/etc/astute.yaml")
         (node_dir / "etc/astute.yaml").symlink_to(f"/etc/fuel/cluster/{env}/astute.yaml")

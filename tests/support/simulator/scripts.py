@@ -6,13 +6,17 @@ This is not a shell: any other command fails with "not found". Tests compare its
 import base64
 import functools
 import gzip
+import hashlib
 import posixpath
 import re
+import secrets
 import shlex
 import zlib
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from configdb_sync.fuel.nodes.remote.command_output import CommandOutput
 from configdb_sync.fuel.nodes.remote.commands import load_script
@@ -129,8 +133,6 @@ def read_chunks(tree: Tree, arguments: Sequence[str]) -> bytes:
 
 
 MARKER_FILE = ".configdb-sync.directory"
-_TEMP_NAME_PATTERN = re.compile(r"\.configdb-sync\..{16}\.tmp")
-_TEMP_NAME_RANDOM_SUFFIX_LENGTH = len("01234567.tmp")
 
 
 class ScriptExitError(Exception):
@@ -150,41 +152,50 @@ def _require_file_at_target(tree: Tree, path: str, target: str) -> File:
     return entry
 
 
-def _remove_stale_temp_dirs(tree: Tree, directory: str, temp_name: str) -> None:
-    """Remove what interrupted writes of the same file left behind. Their names differ only in the random suffix."""
-    prefix = temp_name[:-_TEMP_NAME_RANDOM_SUFFIX_LENGTH]
-    for name in tree.list_names(directory):
-        if _TEMP_NAME_PATTERN.fullmatch(name) and name[:-_TEMP_NAME_RANDOM_SUFFIX_LENGTH] == prefix:
-            tree.remove(f"{directory}/{name}")
+def _create_inbox(tree: Tree, parent: str) -> bytes:
+    """Return the output of ``inbox.sh``."""
+    # Most trees hold only a node's /etc.
+    for directory in ("/var", "/var/run"):
+        if tree.get_entry(directory) is None:
+            tree.put(directory, Directory(inode=tree.tick()))
+    inbox, key = f"{parent}configdb-sync-inbox.{secrets.token_hex(5)}", base64.b64encode(secrets.token_bytes(33))
+    tree.put(inbox, Directory(0o700, inode=tree.tick()))
+    tree.put(f"{inbox}/key", File(key, 0o600))
+    return b"%s\n%s\n" % (inbox.encode(), key)
 
 
-def _create_temp_dir(tree: Tree, directory: str, temp_name: str, chunk_names: Sequence[str]) -> None:
-    """Create the staging directory of a write, with an empty file for each chunk to upload."""
-    _remove_stale_temp_dirs(tree, directory, temp_name)
-    tree.put(f"{directory}/{temp_name}", Directory(0o700, inode=tree.tick()))
-    for chunk_name in chunk_names:
-        tree.put(f"{directory}/{temp_name}/{chunk_name}", File(b"", 0o600, time=tree.tick(), inode=tree.tick()))
-
-
-def _unpack_uploaded_chunks(
-    tree: Tree, staging_dir: str, new_sha256: str, chunk_names: Sequence[str], abort: Callable[..., None]
-) -> File:
-    """Join, decode and decompress the uploaded chunks, and verify the digest of the result."""
-    entries = [tree.get_entry(f"{staging_dir}/{chunk_name}") for chunk_name in chunk_names]
-    packed = b"".join(entry.content for entry in entries if isinstance(entry, File))
+def _take_upload(tree: Tree, inbox: str) -> bytes | None:
+    """Remove an inbox, and return its data, which is empty if it is damaged. Return None if there is no inbox."""
+    entries = [tree.get_entry(f"{inbox}/{name}") for name in tree.list_names(inbox)]
+    if not entries:
+        return None
+    tree.remove(inbox)
+    key, *parts = (entry.content for entry in entries if isinstance(entry, File))
+    aes_key = hashlib.sha256(key).digest()
+    cipher = Cipher(algorithms.AES256(aes_key), modes.CTR(hashlib.sha256(aes_key + key).digest()[:16]))
     try:
-        content = gzip.decompress(base64.b64decode(packed))
+        return gzip.decompress(cipher.decryptor().update(base64.b64decode(b"".join(parts))))
     except ValueError, EOFError, gzip.BadGzipFile, zlib.error:
-        abort("damaged")
+        return b""
+
+
+def _unpack_upload(tree: Tree, upload: bytes | None, target: str) -> tuple[File, str]:
+    """Return the uploaded file, and the digest that the old file must have. Exits the script if it was resent."""
+    if upload is None:
+        existing = tree.get_entry(target)
+        raise _build_written_exit(existing, target) if isinstance(existing, File) else ScriptExitError("lost")
+    line, _, content = upload.partition(b"\n")
+    new_sha256, _, old_sha256 = line.decode().partition(" ")
     file = File(content, 0o600, time=tree.tick(), inode=tree.tick())
     if file.sha256 != new_sha256:
-        abort("damaged")
-    return file
+        raise ScriptExitError("damaged")
+    return file, old_sha256
 
 
-def _build_written_exit(file: File) -> ScriptExitError:
+def _build_written_exit(file: File, target: str) -> ScriptExitError:
     """Return the exit with which a script reports a successful write, and the file's mode, owner and digest."""
-    return ScriptExitError("written", f"{file.mode:o} {file.owner} {file.group} {file.sha256}")
+    details = f"{file.mode:o} {file.owner} {file.group} {file.sha256}"
+    return ScriptExitError("written", details, posixpath.dirname(target))
 
 
 def _prune_directories(tree: Tree, hiera_dir: str, path: str) -> None:
@@ -199,50 +210,43 @@ def _prune_directories(tree: Tree, hiera_dir: str, path: str) -> None:
         directory = posixpath.dirname(directory)
 
 
-def _begin_replace(tree: Tree, arguments: list[str]) -> None:
-    """Simulate the script ``replace-begin``: check that the file is unchanged, and create the staging directory."""
-    path, target, sha256, temp_name, link, *chunk_names = arguments
+def _replace_file(tree: Tree, upload: bytes | None, arguments: list[str]) -> None:
+    """Simulate the script ``replace``: move the uploaded content over the file if that is still unchanged."""
+    path, target, link = arguments
     if link and tree.resolve(link) != target:
         raise ScriptExitError("forbidden")
-    if _require_file_at_target(tree, path, target).sha256 != sha256:
-        raise ScriptExitError("changed")
-    _create_temp_dir(tree, posixpath.dirname(target), temp_name, chunk_names)
-    raise ScriptExitError("ready")
-
-
-def _finish_replace(tree: Tree, arguments: list[str]) -> None:
-    """Simulate the script ``replace-end``: move the uploaded content over the file if that is still unchanged."""
-    path, target, sha256, new_sha256, temp_name, *chunk_names = arguments
     current_file = _require_file_at_target(tree, path, target)
-    staging_dir = f"{posixpath.dirname(target)}/{temp_name}"
-    if tree.get_entry(staging_dir) is None:
-        raise (_build_written_exit(current_file) if current_file.sha256 == new_sha256 else ScriptExitError("lost"))
-
-    def abort(status: str) -> None:
-        tree.remove(staging_dir)
-        raise ScriptExitError(status)
-
-    file = _unpack_uploaded_chunks(tree, staging_dir, new_sha256, chunk_names, abort)
-    if current_file.sha256 != sha256:
-        abort("changed")
+    file, old_sha256 = _unpack_upload(tree, upload, target)
+    if current_file.sha256 != old_sha256:
+        raise ScriptExitError("changed")
     file = replace(file, mode=current_file.mode, owner=current_file.owner, group=current_file.group)
     tree.put(target, file)
-    tree.remove(staging_dir)
-    raise _build_written_exit(file)
+    raise _build_written_exit(file, target)
 
 
-def _begin_create(tree: Tree, arguments: list[str]) -> None:
-    """Simulate the script ``create-begin``: create the missing parent directories and the staging directory."""
-    hiera_dir, path, temp_name, count, *remaining = arguments
-    writable_paths, chunk_names = remaining[: int(count)], remaining[int(count) :]
+def _create_file(tree: Tree, upload: bytes | None, arguments: list[str]) -> None:
+    """Simulate the script ``create``: move the uploaded content into place unless something is there."""
+    hiera_dir, path, mode, *writable_paths = arguments
+    try:
+        target = _create_parents(tree, hiera_dir, path, writable_paths)
+        if upload is not None and tree.get_entry(target) is not None:
+            raise ScriptExitError("dangling" if tree.find(target) is None else "appeared")
+        file, _ = _unpack_upload(tree, upload, target)
+        parent = tree.get_entry(posixpath.dirname(target))
+        assert isinstance(parent, Directory)
+        file = replace(file, mode=int(mode, 8), owner=parent.owner, group=parent.group)
+        tree.put(target, file)
+        raise _build_written_exit(file, target)
+    finally:
+        _prune_directories(tree, hiera_dir, path)
+
+
+def _create_parents(tree: Tree, hiera_dir: str, path: str, writable_paths: list[str]) -> str:
+    """Create the missing directories of a new file, and return the file's resolved path."""
 
     def check_writable(candidate: str) -> None:
         if not any(candidate == allowed or candidate.startswith(allowed + "/") for allowed in writable_paths):
             raise ScriptExitError("forbidden", path=candidate)
-
-    def roll_back(status: str) -> None:
-        _prune_directories(tree, hiera_dir, path)
-        raise ScriptExitError(status)
 
     directory = tree.resolve(hiera_dir) or ""
     if not isinstance(tree.find(hiera_dir), Directory):
@@ -252,7 +256,7 @@ def _begin_create(tree: Tree, arguments: list[str]) -> None:
         candidate = f"{directory}/{component}"
         if not isinstance(tree.find(candidate), Directory):
             if tree.get_entry(candidate) is not None:
-                roll_back("blocked")
+                raise ScriptExitError("blocked")
             check_writable(candidate)
             parent = tree.get_entry(directory)
             template = parent if isinstance(parent, Directory) else Directory()
@@ -264,70 +268,27 @@ def _begin_create(tree: Tree, arguments: list[str]) -> None:
             tree.put(f"{candidate}/{MARKER_FILE}", marker)
         directory = tree.resolve(candidate) or candidate
     check_writable(f"{directory}/{name}")
-    if tree.get_entry(f"{directory}/{name}") is not None:
-        roll_back("dangling" if tree.find(f"{directory}/{name}") is None else "appeared")
-    _create_temp_dir(tree, directory, temp_name, chunk_names)
-    raise ScriptExitError("ready", path=directory)
+    return f"{directory}/{name}"
 
 
-def _finish_create(tree: Tree, arguments: list[str]) -> None:
-    """Simulate the script ``create-end``: move the uploaded content into place unless a file has appeared there."""
-    directory, hiera_dir, path, new_sha256, mode, temp_name, *chunk_names = arguments
-    target, staging_dir = f"{directory}/{posixpath.basename(path)}", f"{directory}/{temp_name}"
-    parent = tree.get_entry(directory)
-    if not isinstance(parent, Directory):
-        raise ScriptExitError("changed")
-    if tree.get_entry(staging_dir) is None:
-        existing = tree.get_entry(target)
-        raise (
-            _build_written_exit(existing)
-            if isinstance(existing, File) and existing.sha256 == new_sha256
-            else ScriptExitError("lost")
-        )
-
-    def roll_back(status: str) -> None:
-        tree.remove(staging_dir)
-        _prune_directories(tree, hiera_dir, path)
-        raise ScriptExitError(status)
-
-    file = replace(
-        _unpack_uploaded_chunks(tree, staging_dir, new_sha256, chunk_names, roll_back),
-        mode=int(mode, 8),
-        owner=parent.owner,
-        group=parent.group,
-    )
-    if tree.get_entry(target) is not None:
-        roll_back("appeared")
-    tree.put(target, file)
-    tree.remove(staging_dir)
-    raise _build_written_exit(file)
-
-
-def _remove_file(tree: Tree, arguments: list[str]) -> None:
+def _remove_file(tree: Tree, upload: bytes | None, arguments: list[str]) -> None:
     """Simulate the script ``remove``: delete the file if it is unchanged, and the directories created for it."""
-    hiera_dir, path, target, sha256 = arguments
-    if _require_file_at_target(tree, f"{hiera_dir}/{path}", target).sha256 != sha256:
+    hiera_dir, path, target = arguments
+    file = _require_file_at_target(tree, f"{hiera_dir}/{path}", target)
+    if not upload:
+        raise ScriptExitError("damaged")
+    if file.sha256 != upload.decode():
         raise ScriptExitError("changed")
     tree.remove(target)
     _prune_directories(tree, hiera_dir, path)
     raise ScriptExitError("gone")
 
 
-def _discard_staging_dir(tree: Tree, arguments: list[str]) -> None:
-    """Simulate the script ``discard``: delete what an abandoned write left behind."""
-    directory, temp_name, hiera_dir, path = arguments
-    tree.remove(f"{directory}/{temp_name}")
-    _prune_directories(tree, hiera_dir, path)
-    raise ScriptExitError("gone")
-
-
-WRITE_SCRIPTS: Mapping[str, Callable[[Tree, list[str]], None]] = {
-    "replace-begin": _begin_replace,
-    "replace-end": _finish_replace,
-    "create-begin": _begin_create,
-    "create-end": _finish_create,
+WRITE_SCRIPTS: Mapping[str, Callable[[Tree, bytes | None, list[str]], None]] = {
+    "replace": _replace_file,
+    "create": _create_file,
     "remove": _remove_file,
-    "discard": _discard_staging_dir,
+    "discard": lambda *_: None,
 }
 
 
@@ -354,11 +315,13 @@ def execute(tree: Tree, command: str) -> CommandOutput:
         return CommandOutput(read(tree, arguments), b"", 0)
     if name == "chunks":
         return CommandOutput(read_chunks(tree, arguments), b"", 0)
+    if name == "inbox":
+        return CommandOutput(_create_inbox(tree, *arguments), b"", 0)
     try:
-        WRITE_SCRIPTS[name](tree, list(arguments))
+        WRITE_SCRIPTS[name](tree, _take_upload(tree, arguments[0]), list(arguments[1:]))
     except ScriptExitError as script_exit:
         return CommandOutput(script_exit.stdout, b"", 0)
-    return CommandOutput(b"", b"", 1)
+    return CommandOutput(b"", b"", 0)
 
 
 @functools.lru_cache(maxsize=64)
@@ -366,7 +329,7 @@ def parse_command(command: str) -> tuple[str, tuple[str, ...]] | None:
     """Return the name and arguments of the known script that a command runs, or None for any other command."""
     if command == "true":
         return "true", ()
-    for name in ("read", "chunks", "ruby", *WRITE_SCRIPTS):
+    for name in ("read", "chunks", "ruby", "inbox", *WRITE_SCRIPTS):
         # Only the arguments are split, because shlex takes milliseconds for a whole script.
         prefix, script, arguments = command.partition(f" sh -c {shlex.quote(load_script(name))} {name} ")
         if script and _TIMEOUT_PATTERN.fullmatch(prefix):

@@ -196,7 +196,7 @@ glance:
 def build_sample_tree(node_id: str, env: int) -> dict[str, Entry]:
     """Return a small tree with the symlink layout of Fuel 9."""
     cluster = f"/etc/fuel/cluster/{env}"
-    directories = ("/etc", "/etc/hiera", "/etc/fuel", "/etc/fuel/cluster", cluster)
+    directories = ("/etc", "/etc/hiera", "/etc/fuel", "/etc/fuel/cluster", cluster, "/var", "/var/run")
     entries: dict[str, Entry] = {path: Directory(inode=inode) for inode, path in enumerate(directories, start=2)}
     entries["/etc/hiera/astute.yaml"] = Link("/etc/astute.yaml", 10)
     entries["/etc/astute.yaml"] = Link(f"{cluster}/astute.yaml", 11)

@@ -1,15 +1,10 @@
 """Wrappers for the two MCollective agents that every Fuel node has."""
 
-import base64
-import gzip
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from configdb_sync.basics.common.blocks import cache_large_blocks, is_large
 from configdb_sync.basics.common.redaction import redact_ruby_strings
-from configdb_sync.basics.hiera.splitter import DocumentSplitter
-from configdb_sync.errors import NodeError, NodeFileError
+from configdb_sync.errors import NodeError
 from configdb_sync.fuel.mcollective.outcomes import ErrorReply, NoReply, Outcome, Reply, Rpc
 from configdb_sync.fuel.nodes.node_files import escape_name
 from configdb_sync.fuel.nodes.remote.command_output import CommandOutput, OutputError
@@ -17,21 +12,13 @@ from configdb_sync.fuel.nodes.remote.command_output import CommandOutput, Output
 SHELL_AGENT, SHELL_ACTION = "execute_shell_command", "execute"
 UPLOAD_AGENT, UPLOAD_ACTION = "uploadfile", "upload"
 
-MAX_PATH_LENGTH = 256
-LONGEST_PART_NAME = "999"
-_TEMP_SUFFIX_LENGTH = len(f"/.configdb-sync.0123456789abcdef.tmp/{LONGEST_PART_NAME}")
-"""The length that an upload's path adds to the directory of the file being written."""
-_UNSAFE_PATH_PATTERN = re.compile(r"[`$;|<>]|&&")
-
-MAX_UPLOAD_BYTES = 1_500_000
-"""The maximum size of one upload, which keeps the whole message below 2 MB."""
-_COMPRESSION_LEVEL = 1
-"""The gzip level for uploads. It is the fastest level, because the master compresses the files for all nodes."""
-
 
 @dataclass(frozen=True)
 class Agents:
-    """Runs commands on nodes and uploads files to them. Each node has ``timeout`` seconds to reply."""
+    """Runs commands on nodes and uploads files to them. Each node has ``timeout`` seconds to reply.
+
+    The nodes log every command and upload, so use ``send_to_inboxes`` for anything that may contain a secret.
+    """
 
     rpc: Rpc
     timeout: float
@@ -123,50 +110,3 @@ def _to_bytes(value: object) -> bytes:
     if isinstance(value, bytes):
         return value
     raise OutputError("the output is not a string")
-
-
-def check_upload_path(path: str) -> None:
-    """Raise ``NodeFileError`` if the ``uploadfile`` agent would reject ``path``."""
-    if len(path) > MAX_PATH_LENGTH:
-        raise NodeFileError(
-            "cannot be written: the path is too long for MCollective; the directory path is limited to"
-            f" {MAX_PATH_LENGTH - _TEMP_SUFFIX_LENGTH} characters"
-        )
-    match = _UNSAFE_PATH_PATTERN.search(path)
-    if match is not None:
-        raise NodeFileError(f"cannot be written: the upload agent rejects paths that contain {match[0]}")
-
-
-def pack_upload(content: bytes, splitter: DocumentSplitter, max_part_bytes: int = MAX_UPLOAD_BYTES) -> dict[str, bytes]:
-    """Compress and encode ``content`` for uploading, and split it into parts.
-
-    The result maps each part's file name to its base64-encoded gzip data. Base64 is used because the ``uploadfile``
-    agent is designed for text: it can reject binary content, and the MCollective daemon logs every binary byte as an
-    escape sequence.
-
-    Nodes often have large top-level YAML blocks in common. Each large block is therefore compressed separately and
-    cached, and ``gzip -d`` joins the blocks again on the node. To benefit from the cache, pass the same ``splitter``
-    for all nodes.
-    """
-    packed = base64.b64encode(b"".join(map(_compress_text, _split_off_large_keys(content, splitter))))
-    offsets = range(0, len(packed), max_part_bytes)
-    return {str(number): packed[offset : offset + max_part_bytes] for number, offset in enumerate(offsets, start=1)}
-
-
-def _split_off_large_keys(content: bytes, splitter: DocumentSplitter) -> Iterator[str]:
-    """Split ``content`` into consecutive strings, with a separate string for each large top-level YAML key."""
-    text = content.decode("utf-8", "surrogateescape")
-    chunks = splitter.split(text) or []
-    small_texts = [text[: len(text) - sum(map(len, chunks))]]
-    for chunk in chunks:
-        if is_large(chunk):
-            yield from ("".join(small_texts), chunk)
-            small_texts.clear()
-        else:
-            small_texts.append(chunk)
-    yield "".join(small_texts)
-
-
-@cache_large_blocks
-def _compress_text(text: str) -> bytes:
-    return gzip.compress(text.encode("utf-8", "surrogateescape"), _COMPRESSION_LEVEL, mtime=0)

@@ -1,8 +1,8 @@
 """Builds the shell commands that run on nodes, using the files in the ``scripts`` directory.
 
-The commands require only tools that Ubuntu 14.04 and CentOS 7 provide: a POSIX shell, coreutils, findutils and gzip.
-Every command runs under ``timeout``, because the MCollective agent does not kill a command that times out. Commands
-never contain file content, because they are visible in ``ps`` and in the node's log.
+The commands require only tools that Ubuntu 14.04 and CentOS 7 provide: a POSIX shell, coreutils, findutils, gzip and
+OpenSSL. Every command runs under ``timeout``, because the MCollective agent does not kill a command that times out.
+Commands are visible in ``ps`` and in the node's log, so settings and their digests go through ``inbox.py`` instead.
 """
 
 import base64
@@ -30,11 +30,13 @@ MAX_ARGUMENT_BYTES = 90_000
 """The space for file names in one command. Linux limits the argument of ``sh -c``, script included, to 128 KiB."""
 
 _KILL_AFTER_SECONDS = 5
-_STANDALONE_SCRIPTS = frozenset(
-    {"read", "chunks", "ruby", "python", "inbox", "health", "puppet", "options-lists", "quorum"}
-)
-_LIBRARIES = {"health": "daemons", "restart": "daemons"}
-"""The shell library to prepend to a script, by the first word of the script's name. The default is ``common.sh``."""
+_STANDALONE_SCRIPTS = frozenset({"read", "chunks", "ruby", "inbox", "health", "puppet", "options-lists", "quorum"})
+_LIBRARIES = {
+    **dict.fromkeys(("health", "restart"), ("daemons",)),
+    **dict.fromkeys(("python", "discard"), ("upload",)),
+    **dict.fromkeys(("replace", "create", "remove"), ("upload", "common")),
+}
+"""The shell libraries to prepend to any other script, by the first word of the script's name."""
 
 
 @dataclass(frozen=True)
@@ -117,7 +119,7 @@ def count_argument_bytes(argument: str) -> int:
 def load_script(name: str) -> str:
     """Return a script with its shared preamble, stripped of comments, indentation and blank lines."""
     directory = files(__package__) / "scripts"
-    library = _LIBRARIES.get(name.partition("-")[0], "common")
-    script_names = ["environment", name] if name in _STANDALONE_SCRIPTS else ["environment", library, name]
+    libraries = () if name in _STANDALONE_SCRIPTS else _LIBRARIES[name.partition("-")[0]]
+    script_names = ["environment", *libraries, name]
     source = "".join((directory / f"{script_name}.sh").read_text(encoding="utf-8") for script_name in script_names)
     return re.sub(r"^(?:[ ]+|[ ]*#.*\n|\n)", "", source, flags=re.MULTILINE)

@@ -18,9 +18,6 @@ from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
 
-UPLOAD_FILE = "upload.json"
-"""The name of the file that passes option values to a program, so that they do not appear in the process list."""
-
 _SHARED_MODULES = ("texts", "safe_files", "ini_file", "entry_point")
 _MODULES = {
     **dict.fromkeys(("describe", "lint"), ("cinder_scopes", "describe_options")),
@@ -97,10 +94,10 @@ def build_call_arguments(action: str, requests: Iterable[object], inbox: str = "
     """Return the arguments for ``python.sh``, which runs ``action`` on a node once for each request.
 
     The requests are visible in the node's process list, so they must not contain option values, which may be secret.
-    Upload the values to the ``inbox`` directory on the node instead.
+    Send the values with ``send_to_inboxes`` instead, and pass the node's ``inbox``.
     """
     program = _build_program((*_SHARED_MODULES, *_MODULES[action]), _CALL_ACTION)
-    return [action, inbox, program, *map(json.dumps, requests)]
+    return [inbox, action, program, *map(json.dumps, requests)]
 
 
 def parse_reply(line: str, result_type: Any) -> Any:

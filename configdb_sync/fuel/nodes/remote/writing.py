@@ -1,31 +1,26 @@
 """Replaces, creates and removes a file on a node over MCollective.
 
-The first command creates a temporary directory (0700) next to the file, with empty files (0600) for the uploads. The
-content is uploaded in compressed form. A second command unpacks the content, verifies its digest, and checks that the
-old file is unchanged. It then copies the old file's attributes to the new file, and renames the new file into place.
+The content is sent to an inbox on the node. A command then unpacks it into a private directory next to the file,
+verifies its digest, and checks that the old file is unchanged. It copies the old file's attributes to the new file, and
+renames the new file into place.
 
-If a write is killed, the leftover temporary directory is removed by a later write. An upload that arrives after the
-directory was removed fails, and leaves no files behind.
+The digests are sent through the inbox too. With the digest of a file whose other lines are known, a reader of the
+node's log could guess a weak password.
 """
 
-import contextlib
+import gzip
 import hashlib
 import posixpath
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 
+from configdb_sync.basics.common.blocks import cache_large_blocks, is_large
 from configdb_sync.basics.hiera.splitter import DocumentSplitter
-from configdb_sync.errors import BusError, NodeError, NodeFileError
+from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.fuel.nodes import node_files
-from configdb_sync.fuel.nodes.node_files import HIERA_DIR, NEW_FILE_MODE, NodeFile, is_printable_name
-from configdb_sync.fuel.nodes.remote.agents import (
-    LONGEST_PART_NAME,
-    Agents,
-    check_upload_path,
-    get_agent_error,
-    pack_upload,
-)
+from configdb_sync.fuel.nodes.node_files import NEW_FILE_MODE, NodeFile, is_printable_name
+from configdb_sync.fuel.nodes.remote.agents import Agents
 from configdb_sync.fuel.nodes.remote.command_output import (
     CommandOutput,
     decode_text,
@@ -33,22 +28,19 @@ from configdb_sync.fuel.nodes.remote.command_output import (
     parse_system_error,
 )
 from configdb_sync.fuel.nodes.remote.commands import CommandBuilder
+from configdb_sync.fuel.nodes.remote.inbox import send_to_inboxes
 from configdb_sync.fuel.nodes.writable import ASTUTE_LINK, WritablePaths
 
 # A write command prints a status word with optional details, and sometimes a path on a second line.
 _REPLY_PATTERN = re.compile(rb"configdb-sync 1 (?P<status>[a-z_]+)(?: (?P<details>[^\n]*))?\n(?:(?P<path>[^\n]*)\n)?")
 _WRITTEN_FILE_PATTERN = re.compile(rb"[0-7]{1,4} \d+ \d+ (?P<sha256>[0-9a-f]{64})")
 _RETRY_HINT = "run the command again"
-_EXPECTED_STATUSES = {
-    "replace-begin": {"ready", "forbidden"},
-    "replace-end": {"written"},
-    "create-begin": {"ready", "forbidden"},
-    "create-end": {"written"},
-    "remove": {"gone"},
-}
+_COMPRESSION_LEVEL = 1
+"""The gzip level for uploads. It is the fastest level, because the master compresses the files for all nodes."""
+_EXPECTED_STATUSES = {"replace": {"written", "forbidden"}, "create": {"written", "forbidden"}, "remove": {"gone"}}
 _ERRORS_BY_STATUS = {
     "damaged": ("the upload was corrupted in transit", _RETRY_HINT),
-    "lost": ("the temporary file disappeared, probably because another run wrote the same file", _RETRY_HINT),
+    "lost": ("the upload disappeared from the node before it was written", _RETRY_HINT),
     "flush_failed": (
         "the file was changed, but flushing it to the node's disk failed",
         "check the disk, then run the command again",
@@ -64,12 +56,11 @@ _ERRORS_BY_STATUS = {
 
 @dataclass(frozen=True)
 class RemoteFileWriter:
-    """Writes files on one node. ``generate_token`` returns eight random hex digits for temporary names."""
+    """Writes files on one node."""
 
     agents: Agents
     commands: CommandBuilder
     node_id: str
-    generate_token: Callable[[], str]
     splitter: DocumentSplitter
 
     def replace(self, path: str, content: bytes, expected: NodeFile, writable: WritablePaths) -> NodeFile:
@@ -80,79 +71,47 @@ class RemoteFileWriter:
         requires_astute_link = not writable.allows(expected.target)
         if requires_astute_link and not writable.allows_via_astute_link(expected.target):
             raise writable.build_error(expected.target)
-        directory = self.commands.root + posixpath.dirname(expected.target)
-        temp_name = self._generate_temp_name(expected.target)
-        parts = pack_upload(content, self.splitter)
-        new_sha256 = hashlib.sha256(content).hexdigest()
-        check_upload_path(_build_longest_upload_path(directory, temp_name))
-        old_file = f"{self.commands.hiera_dir}/{expected.path}", self.commands.root + expected.target, expected.sha256
+        sha256 = hashlib.sha256(content).hexdigest()
+        upload = _compress_file(f"{sha256} {expected.sha256}", content, self.splitter)
+        old_file = f"{self.commands.hiera_dir}/{expected.path}", self.commands.root + expected.target
         required_link = self.commands.root + ASTUTE_LINK if requires_astute_link else ""
-        if self._run_script("replace-begin", *old_file, temp_name, required_link, *parts)["status"] == b"forbidden":
+        reply = self._run_script("replace", upload, *old_file, required_link)
+        if reply["status"] == b"forbidden":
             raise writable.build_error(expected.target)
-        self._upload_parts(parts, directory, temp_name, path)
-        reply = self._run_script("replace-end", *old_file, new_sha256, temp_name, *parts)
-        return _parse_written_file(path, expected.target, content, new_sha256, reply)
+        return _parse_written_file(path, expected.target, content, sha256, reply)
 
     def create(self, path: str, content: bytes, writable: WritablePaths) -> NodeFile:
         """Create a file that does not exist yet. Raises the same errors as ``replace``."""
-        temp_name = self._generate_temp_name(posixpath.join(HIERA_DIR, path))
-        parts = pack_upload(content, self.splitter)
-        new_sha256 = hashlib.sha256(content).hexdigest()
-        hiera_dir = self.commands.hiera_dir
-        check_upload_path(_build_longest_upload_path(posixpath.dirname(posixpath.join(hiera_dir, path)), temp_name))
+        sha256 = hashlib.sha256(content).hexdigest()
+        upload = _compress_file(sha256, content, self.splitter)
         allowed_paths = [self.commands.root + allowed_path for allowed_path in writable.paths]
-        reply = self._run_script("create-begin", hiera_dir, path, temp_name, len(allowed_paths), *allowed_paths, *parts)
+        mode = f"{NEW_FILE_MODE:04o}"
+        reply = self._run_script("create", upload, self.commands.hiera_dir, path, mode, *allowed_paths)
         directory = decode_text(reply["path"] or b"")
         if reply["status"] == b"forbidden":
             raise writable.build_error(directory.removeprefix(self.commands.root))
         if not directory.startswith(self.commands.root + "/") or not is_printable_name(directory):
-            raise NodeFileError("cannot be created: the directory name is not printable UTF-8")
+            raise NodeFileError("the name of the file's directory is not printable UTF-8")
         target = posixpath.join(directory.removeprefix(self.commands.root), posixpath.basename(path))
-        with self._remove_temp_dir_on_error(directory, temp_name, path):
-            # The script has already checked this, but the node's reply is not trusted.
-            writable.check(target)
-            check_upload_path(_build_longest_upload_path(directory, temp_name))
-        self._upload_parts(parts, directory, temp_name, path)
-        mode = f"{NEW_FILE_MODE:04o}"
-        reply = self._run_script("create-end", directory, hiera_dir, path, new_sha256, mode, temp_name, *parts)
-        return _parse_written_file(path, target, content, new_sha256, reply)
+        # The script has already checked this, but the node's reply is not trusted.
+        writable.check(target)
+        return _parse_written_file(path, target, content, sha256, reply)
 
     def remove(self, expected: NodeFile) -> None:
         """Remove a file and the directories that were created for it. Raises the same errors as ``replace``."""
-        target = self.commands.root + expected.target
-        self._run_script("remove", self.commands.hiera_dir, expected.path, target, expected.sha256, action="removed")
+        upload, target = _compress_text(expected.sha256), self.commands.root + expected.target
+        self._run_script("remove", upload, self.commands.hiera_dir, expected.path, target, action="removed")
 
-    def _generate_temp_name(self, target: str) -> str:
-        """Return a name for the temporary directory.
+    def _run_script(self, name: str, upload: bytes, *arguments: str, action: str = "written") -> re.Match[bytes]:
+        """Send ``upload`` to the node, run a script on it, and return the script's parsed reply.
 
-        The name includes a hash of ``target``, so that a later write of the same file can find and remove leftovers.
+        Raises ``NodeFileError`` unless the status is an expected one.
         """
-        return f".configdb-sync.{hashlib.sha256(target.encode()).hexdigest()[:8]}{self.generate_token()}.tmp"
-
-    def _upload_parts(self, parts: Mapping[str, bytes], directory: str, temp_name: str, path: str) -> None:
-        with self._remove_temp_dir_on_error(directory, temp_name, path):
-            for part_name, part in parts.items():
-                upload_path = f"{directory}/{temp_name}/{part_name}"
-                for outcome in self.agents.upload(upload_path, part, [self.node_id], overwrite=True):
-                    error = get_agent_error(outcome)
-                    if error is not None:
-                        raise _to_file_error(error) from error
-
-    @contextlib.contextmanager
-    def _remove_temp_dir_on_error(self, directory: str, temp_name: str, path: str) -> Iterator[None]:
-        """Remove the temporary directory if the block fails. If that fails too, the next write removes it."""
+        inbox = send_to_inboxes(self.agents, self.commands, {self.node_id: upload})[self.node_id]
+        if isinstance(inbox, NodeError):
+            raise _to_file_error(inbox, action) from inbox
         try:
-            yield
-        except BaseException:
-            command = self.commands.build_command("discard", directory, temp_name, self.commands.hiera_dir, path)
-            with contextlib.suppress(NodeError, BusError):
-                self.agents.run(self.node_id, command)
-            raise
-
-    def _run_script(self, name: str, *arguments: str | int, action: str = "written") -> re.Match[bytes]:
-        """Run a script and return its parsed reply. Raises ``NodeFileError`` unless the status is an expected one."""
-        try:
-            output = self.agents.run(self.node_id, self.commands.build_command(name, *arguments))
+            output = self.agents.run(self.node_id, self.commands.build_command(name, inbox, *arguments))
         except NodeError as error:
             raise _to_file_error(error, action) from error
         reply = _REPLY_PATTERN.fullmatch(output.stdout) if output.exit_code == 0 else None
@@ -164,8 +123,33 @@ class RemoteFileWriter:
         return reply
 
 
-def _build_longest_upload_path(directory: str, temp_name: str) -> str:
-    return f"{directory}/{temp_name}/{LONGEST_PART_NAME}"
+def _compress_file(digests: str, content: bytes, splitter: DocumentSplitter) -> bytes:
+    """Return the gzip stream of a line with ``digests``, followed by ``content``.
+
+    Nodes often have large top-level YAML blocks in common. Each large block is therefore compressed separately and
+    cached, and ``gzip -d`` joins the blocks again on the node. To benefit from the cache, pass the same ``splitter``
+    for all nodes.
+    """
+    return b"".join(map(_compress_text, [f"{digests}\n", *_split_off_large_keys(content, splitter)]))
+
+
+def _split_off_large_keys(content: bytes, splitter: DocumentSplitter) -> Iterator[str]:
+    """Split ``content`` into consecutive strings, with a separate string for each large top-level YAML key."""
+    text = content.decode("utf-8", "surrogateescape")
+    chunks = splitter.split(text) or []
+    small_texts = [text[: len(text) - sum(map(len, chunks))]]
+    for chunk in chunks:
+        if is_large(chunk):
+            yield from ("".join(small_texts), chunk)
+            small_texts.clear()
+        else:
+            small_texts.append(chunk)
+    yield "".join(small_texts)
+
+
+@cache_large_blocks
+def _compress_text(text: str) -> bytes:
+    return gzip.compress(text.encode("utf-8", "surrogateescape"), _COMPRESSION_LEVEL, mtime=0)
 
 
 def _parse_written_file(path: str, target: str, content: bytes, sha256: str, reply: re.Match[bytes]) -> NodeFile:
@@ -191,5 +175,5 @@ def _build_status_error(reply: re.Match[bytes], output: CommandOutput, action: s
     return NodeFileError(f"cannot be {action}: {reason}", hint=hint)
 
 
-def _to_file_error(error: NodeError, action: str = "written") -> NodeFileError:
+def _to_file_error(error: NodeError, action: str) -> NodeFileError:
     return NodeFileError(f"cannot be {action}: {error.message}", hint=error.hint)

@@ -2,13 +2,10 @@
 # The scripts change into the file's physical directory (cd -P), so that the directory cannot be swapped while they run.
 umask 077
 MARKER=.configdb-sync.directory
+staging=
 finish() {
     printf 'configdb-sync 1 %s\n' "$*"
     exit 0
-}
-abort() {
-    rm -rf -- "./$staging"
-    finish "$@"
 }
 # Print a file's SHA-256.
 digest() { sha256sum <"$1" | head -c 64; }
@@ -24,36 +21,24 @@ enter_directory() {
     cd -P -- "${directory:-/}" && [ "$(pwd -P)" = "${directory:-/}" ] || finish changed
     [ -f "./$name" ] && [ ! -L "./$name" ] || finish changed
 }
-# Remove staging directories that killed processes left behind. Directories for the same file are removed immediately,
-# and directories for other files once they are ten minutes old.
-remove_stale() {
-    prefix=${staging%????????.tmp}
-    for stale in "$prefix"????????.tmp; do
-        [ -L "$stale" ] || [ ! -d "$stale" ] || rm -rf -- "./$stale"
-    done
-    find . -maxdepth 1 -type d -name '.configdb-sync.????????????????.tmp' -mmin +10 -exec rm -rf -- {} + || :
+# A command is resent after a lost connection. If the first one has ended, report the file, and let the master compare it.
+finish_if_resent() {
+    [ ! -d "$inbox" ] || return 0
+    [ ! -f "./$name" ] || report_written
+    finish lost
 }
-# Create the staging directory (0700), with an empty file (0600) for each upload.
+# Create a private directory for the file "$new", and remove old ones that killed processes left behind. Each process has
+# its own directory, because a command that was resent can run at the same time as the original.
 create_staging() {
-    remove_stale
-    mkdir -m 700 -- "./$staging" || return 1
-    for part do
-        (set -C && : >"./$staging/$part") || { rm -rf -- "./$staging" && return 1; }
-    done
+    find . -maxdepth 1 -type d -name '.configdb-sync.????????????????.tmp' -mmin +10 -exec rm -rf -- {} +
+    staging=$(mktemp -d ./.configdb-sync.XXXXXXXXXXXXXXXX.tmp) || finish failed
+    new=$staging/new
 }
-# Set "$new" to a path that only this process writes. A command that was resent can run at the same time as the
-# original, and must not truncate the file that the original has verified and is about to install.
-choose_new_path() { new=./$staging/new.$$; }
-# Print the gzip stream from the uploaded parts. Errors are suppressed so that they do not hide gzip's error message.
-decode_parts() { (cd -- "./$staging" && cat -- "$@" | base64 -d) 2>/dev/null; }
-# Unpack the uploaded parts into "$new" and verify the digest.
-unpack_parts() {
-    if ! decode_parts "$@" | gzip -d >"$new"; then
-        # If the upload is intact, writing has failed, for example because the disk is full.
-        decode_parts "$@" | gzip -t 2>/dev/null || abort damaged
-        abort failed
-    fi
-    [ "$(digest "$new")" = "$new_sha256" ] || abort damaged
+# Write the uploaded content to "$new", and verify it. The upload's first line has the new SHA-256, and then the old one.
+unpack_upload() {
+    digests=$(print_upload | { read -r line; cat >"$new" && echo "$line"; }) || finish failed
+    [ "$(digest "$new")" = "${digests% *}" ] || finish damaged
+    sha256=${digests#* }
 }
 has_selinux() { [ -e /sys/fs/selinux/enforce ] || [ -e /selinux/enforce ]; }
 # Flush a file or directory to disk. dd cannot open a directory, so the shell opens the path as dd's output. If the file
@@ -67,10 +52,13 @@ fsync_path() {
         ;;
     esac
 }
+# Print the file's attributes and digest, and its directory on a second line.
 # Always flush before reporting "written", because an earlier attempt may have been killed before it could flush.
 report_written() {
     fsync_path . || finish flush_failed
-    finish written "$(stat -c '%a %u %g' -- "./$name")" "$(digest "./$name")"
+    printf 'configdb-sync 1 written %s %s\n' "$(stat -c '%a %u %g' -- "./$name")" "$(digest "./$name")"
+    pwd -P
+    exit 0
 }
 # Remove the empty directories between "$base" and "$path" that we created.
 prune() {
