@@ -63,6 +63,7 @@ class LabCloud:
 
     directory: Path
     nodes: Mapping[str, ExampleNode]
+    nailgun: Nailgun
 
     @property
     def activate_script(self) -> Path:
@@ -74,22 +75,24 @@ class LabCloud:
         return ["setpriv", "--pdeathsig", "KILL", "sh", "-c", f". {self.activate_script}; exec {command}"]
 
     def run_stage(self, stage: str, _node_id: str) -> None:
-        """Run one of the plugin's tasks, as Astute would. Raises ``TaskFailedError`` if it fails."""
+        """Run one of the plugin's tasks, as Astute would, and log its output. Raises ``TaskFailedError``."""
         command = self.wrap_command(f"{TASK.name} --stage {stage} --env {ENVIRONMENT_ID}")
         process = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        with (self.directory / "puppet.log").open("a") as log:
+            log.write(process.stdout + process.stderr)
         if process.returncode:
             sys.stderr.write(process.stdout + process.stderr)
             raise TaskFailedError
 
-    def configure_master(self, lab: Laboratory, nailgun: Nailgun) -> None:
+    def configure_master(self, lab: Laboratory) -> None:
         """Write the settings, the activation script and the commands."""
         settings = {
             "state": str(self.directory / "state"),
             "env": ENVIRONMENT_ID,
             "mco_config": str(lab.config),
             "manifests": str(MODULES),
-            "nailgun": nailgun.url,
-            "login": {name.removeprefix("OS_").lower(): value for name, value in nailgun.login.items()},
+            "nailgun": self.nailgun.url,
+            "login": {name.removeprefix("OS_").lower(): value for name, value in self.nailgun.login.items()},
         }
         settings_file = self.directory / "settings.yaml"
         settings_file.touch(mode=0o600)
@@ -131,10 +134,11 @@ def run_cloud(log_level: str = "info") -> Iterator[LabCloud]:
             _join_bus(container, lab, broker_socket, log_level)
         lab.wait_for_nodes(list(nodes))
 
-        cloud = LabCloud(master_directory, nodes)
-        nailgun = _create_fuel(cloud)
-        stack.enter_context(serve_nailgun(nailgun))
-        cloud.configure_master(lab, nailgun)
+        roles = {int(node_id): [role] for node_id, role in ROLES_BY_NODE.items()}
+        cloud = LabCloud(master_directory, nodes, create_nailgun("9.2", ENVIRONMENT_ID, roles))
+        _configure_fuel(cloud)
+        stack.enter_context(serve_nailgun(cloud.nailgun))
+        cloud.configure_master(lab)
         yield cloud
 
 
@@ -162,10 +166,9 @@ def _join_bus(node: Container, lab: Laboratory, broker_socket: Path, log_level: 
     start_job(node, "mcollective", f"env TMPDIR=/dev/shm {shlex.join(daemon)} >&2")
 
 
-def _create_fuel(cloud: LabCloud) -> Nailgun:
-    """Return the tests' Nailgun, with the example's tasks and the plugin's real stages."""
-    roles = {int(node_id): [node.role] for node_id, node in cloud.nodes.items()}
-    nailgun = create_nailgun("9.2", ENVIRONMENT_ID, roles)
+def _configure_fuel(cloud: LabCloud) -> None:
+    """Give the tests' Nailgun the example's tasks and the plugin's real stages."""
+    nailgun = cloud.nailgun
     for node_id, node in cloud.nodes.items():
         nailgun.get_node(node_id)["fqdn"] = node.fqdn
 
@@ -177,4 +180,3 @@ def _create_fuel(cloud: LabCloud) -> Nailgun:
     engine.load_tasks(MODULES)
     engine.actions = {task["id"]: partial(run_task, task["id"]) for task in engine.tasks}
     engine.actions |= {task_id: partial(cloud.run_stage, stage) for stage, task_id in STAGE_TASKS.items()}
-    return nailgun

@@ -96,6 +96,13 @@ def configure_daemon(directory: Path, node_id: str, bus_config: Sequence[str], l
         f"logfile = {directory}/mcollective.log",
         "daemonize = 0",
     ]
+    if log_level == "debug":
+        # Unlike the daemon's log, the audit log is never rotated, so it has every request.
+        config_lines += [
+            "rpcaudit = 1",
+            "rpcauditprovider = Logfile",
+            f"plugin.rpcaudit.logfile = {directory}/audit.log",
+        ]
     (directory / "server.cfg").write_text("\n".join(config_lines) + "\n")
     return [*build_mcollective_command("usr/sbin/mcollectived"), "--config", f"{directory}/server.cfg"]
 
