@@ -151,6 +151,9 @@ def test_a_password_file_with_another_line_is_refused(cloud: Cloud, text: str) -
     assert cloud.cli(*command, stdin=f"-----BEGIN PRIVATE KEY-----\n{text}").code == 0
     assert cloud.cli(*command, "--change-type", stdin=text).code == 0
     assert cloud.env.lookup("nova.db_password", node="2").value == text
+    for flags in ((), ("--change-type",)):
+        result = cloud.cli("override", "set", "--from-file", f"{PASSWORD}=-", "--node", 2, *flags, stdin=text)
+        assert (result.code, "line feed" in result.err, "--change-type" in result.err) == (2, True, False)
 
 
 def test_a_stray_dollar_sign_is_refused_without_a_node(cloud: Cloud) -> None:

@@ -22,6 +22,11 @@ _SERVICE_SETTINGS = frozenset(
 
 def check_option_text(key: KeyPath, text: str, is_secret: IsSecret, *, is_meant: bool) -> None:
     """Raise ``InvalidRuleError`` if a service would read another value. The error never quotes the text."""
+    if get_option_title(key[:4]) and "\n" in text.strip() and is_secret(key):
+        raise InvalidRuleError(
+            f"the secret value of {format_key(key)} contains a line feed (U+000A), but an option has one line",
+            hint="keep only the secret's line in the file or variable",
+        )
     is_option = get_option_title(key[:4]) and normalize_type(key[1]) in OSLO_CONFIG_TYPES
     if not (is_option or key[0] in _SERVICE_SETTINGS):
         return

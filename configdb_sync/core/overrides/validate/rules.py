@@ -177,7 +177,7 @@ def validate_and_convert_value(
 
     if proposal.change_type:
         return rule
-    _check_options_are_single_lines(rule)
+    _check_options_are_single_lines(rule, is_secret)
     check_not_erased(rule, replaced_values, is_secret)
     if get_option_title(rule.key) and _is_fraction(rule.value) and not _is_in_fuel_files(rule.key, nodes):
         return rule  # That an earlier rule has an integer says nothing about the option's type.
@@ -268,9 +268,11 @@ def _mention_unread_gap(error: UnknownKeyError, nodes: Iterable[NodeData], top_k
     return error
 
 
-def _check_options_are_single_lines(rule: Rule) -> None:
+def _check_options_are_single_lines(rule: Rule, is_secret: IsSecret) -> None:
     """Raise ``TypeMismatchError`` if a rule sets a service option to null, a list or a multiline string."""
     for path, leaf in service_options.iter_option_leaves(rule.key, rule.target):
+        if isinstance(leaf, str) and is_secret(path):
+            continue  # The checks of its text name the character.
         # Most options take a list on one line, and only some resource types can write several lines.
         if get_option_title(path) and (
             leaf is None or isinstance(leaf, list) or re.search(r"[^\S ]", str(leaf).strip(), re.ASCII)

@@ -188,9 +188,9 @@ class Validator:
             # Pinning a text that Fuel has written changes nothing about how it is read.
             if text in old_values:
                 continue
+            check_option_text(key, text, is_secret, is_meant=proposal.interpolate)
             has_lines = any(isinstance(old, str) and "\n" in old.strip() for old in old_values)
             check_visible(key, text, is_secret, may_have_lines=has_lines or proposal.change_type)
-            check_option_text(key, text, is_secret, is_meant=proposal.interpolate)
             if "%{" in text:
                 interpolator = self._future_interpolator
                 check_expressions(
