@@ -23,7 +23,7 @@ class EnvironmentHoldings:
 
     Attributes:
         holdings: The part that each tenant owns, by tenant ID.
-        deleted_holdings: The same for the tenants that are marked for deletion. These parts only affect ``status``.
+        deleted_holdings: The same for the tenants that are marked for deletion. These parts keep syncing.
     """
 
     environment_id: int
@@ -33,7 +33,7 @@ class EnvironmentHoldings:
     @property
     def counts(self) -> StatusCounts:
         """The number of data sources in each status, summed over the environment's tenants."""
-        return sum((holding.counts for holding in self.holdings.values()), StatusCounts())
+        return sum((holding.counts for holding in (self.holdings | self.deleted_holdings).values()), StatusCounts())
 
     @property
     def status(self) -> StatusUpdate:
@@ -55,7 +55,7 @@ def list_environments(
 ) -> Page[EnvironmentHoldings]:
     """Return a page of environments, ordered by ID. ``only_environment_id`` restricts it to one environment."""
     holdings_with_tenants = HOLDINGS.join(TENANTS, TENANTS.c.number == HOLDINGS.c.tenant)
-    conditions = [IS_LIVE, TENANTS.c.deleted.is_(None)]
+    conditions = [IS_LIVE]
     if marker is not None:
         conditions.append(HOLDINGS.c.environment > marker)
     if only_environment_id is not None:

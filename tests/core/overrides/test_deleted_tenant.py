@@ -203,3 +203,10 @@ def test_service_purges_without_losing_a_base_value(fuel: Fuel) -> None:
     assert fuel.look_up_all(PASSWORD) == {FIRST_PASSWORD}
     deploy(fuel)
     assert_reverted(fuel)
+
+
+def test_status_still_shows_a_deleted_tenants_environment(fuel: Fuel) -> None:
+    run(fuel, "tenant delete blue")
+    fuel.cloud.env.overrides.set("storage.size", "small", all_nodes=True)
+    result = fuel.cloud.cli("status", "--exit-code")
+    assert (result.code, "BUILD" in result.out) == (10, True), result.out + result.err
