@@ -133,7 +133,7 @@ def replace_entries(earlier: Sequence[Json], later: Sequence[Json]) -> tuple[Jso
 def keep_entries(earlier: Sequence[Json], later: Sequence[Json], names: Collection[str]) -> tuple[Json, ...]:
     """Return the ``later`` list of entries, without its changes that would take the data sources ``names`` away.
 
-    >>> keep_entries(["a=x", "b", "d/*"], ["a=y", "c", "-e"], ["a", "c", "d/1", "e"])
+    >>> keep_entries(["a=x", "b", "d/*"], ["a=y", "c", "-e", "globals=z"], ["a", "c", "d/1", "e", "globals"])
     ('c', 'a=x', 'd/*')
     """
 
@@ -141,11 +141,15 @@ def keep_entries(earlier: Sequence[Json], later: Sequence[Json], names: Collecti
         return any(fnmatchcase(name, _get_name(entry)) for name in names)
 
     kept = [entry for entry in earlier if is_needed(entry) and _parse_name_to_remove(entry) is None]
-    kept_names = set(map(_get_name, kept))
-    if all(entry in later for entry in kept) and not any(map(is_needed, filter(_parse_name_to_remove, later))):
-        return tuple(later)
-    others = (entry for entry in later if not (is_needed(entry) and _parse_name_to_remove(entry)))
-    return *(entry for entry in others if _get_name(entry) not in kept_names), *kept
+    defined_names = _DEFAULT_NAMES.union(map(_get_name, kept))
+    allowed = [
+        entry
+        for entry in later
+        if entry in kept
+        or not is_needed(entry)
+        or not (_parse_name_to_remove(entry) or _get_name(entry) in defined_names)
+    ]
+    return *allowed, *(entry for entry in kept if entry not in allowed)
 
 
 def _get_name(entry: Json) -> str:

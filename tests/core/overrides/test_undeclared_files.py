@@ -35,7 +35,12 @@ def override_site(cloud: Cloud, entry: str = "site", *, in_fuel: bool = False) -
 
 @pytest.mark.parametrize(
     ("entry", "new_entries"),
-    [("site", []), ("local=site", []), ("local=site", ["local=other"]), ("site", ["site", "-site", "-astute"])],
+    [
+        ("site", []),
+        ("local=site", []),
+        ("local=site", ["local=other", "astute=other"]),
+        ("site", ["site", "-site", "-astute"]),
+    ],
     ids=str,
 )
 def test_file_stays_a_data_source_while_it_has_overrides(

@@ -147,7 +147,7 @@ class RemoteEnvironment:
                 f" but the settings have {addresses.format_levels(self._addresses.levels)}; nothing was changed",
                 hint=f"set `levels` to '{addresses.format_levels(recorded_levels)}'; to start over with new levels,"
                 f" run `configdb-sync config del --env {self._environment_id} -r {BOOKKEEPING_DATA_SOURCE}"
-                " --key levels`",
+                " --key levels`, and then sync with --accept-configdb, which keeps the rules",
             )
 
     def _store_level_templates(self) -> None:
