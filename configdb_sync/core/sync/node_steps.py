@@ -110,10 +110,12 @@ def _plan_documents(node: OpenNode) -> NodeWork:
             log_rule_outcomes(rendering, rule_set)
 
     decisions = _decide_documents(node, documents, rendering)
-    if rendering is not None and node.supports_writes:
+    # With `--accept-node`, the disputed values become rules at the end of the sync, which ends their warnings.
+    is_accepting = rendering is not None and rendering.disputes and node.options.accept is Accept.NODE
+    if rendering is not None and node.supports_writes and not is_accepting:
         with node.optional_steps.guard(Step.WARNINGS):
             plan.warnings += tuple(find_override_warnings(node, rendering, rule_set, decisions))
-        if rendering.disputes and node.options.accept is not Accept.NODE:
+        if rendering.disputes:
             plan.problems += tuple(iter_dispute_errors(node, rendering))
     for error in plan.problems:
         if error.file and error.data_source not in decisions and is_affected_by_overrides(node, error, rendering):

@@ -177,3 +177,37 @@ def test_an_old_dump_in_place_of_a_lost_configdb_is_a_restore_too(cloud: Cloud) 
     assert (cloud.cli("admin", "load", dump).code, cloud.cli("sync").code) == (0, 3)
     deploy(cloud, 1, 2)
     assert read_passwords(cloud) == {"tuesday"}
+
+
+@pytest.mark.slow
+def test_files_that_fuel_has_rewritten_do_not_dispute_a_rule(cloud: Cloud) -> None:
+    cloud.write(2, "globals", {"pool": 20, "verbose": False})
+    cloud.sync()
+    cloud.env.overrides.set("pool", 40, node=2)
+    cloud.sync()
+    back_up_and_restore(cloud, lambda: None)
+    cloud.rewrite(2, "globals")
+    assert [cloud.cli("sync", "--stage", stage.value).code for stage in Stage] == [0, 0, 0]
+    cloud.sync()
+    assert cloud.read(2, "globals")["pool"] == 40
+
+
+@pytest.mark.slow
+def test_accepting_covers_a_node_that_the_backup_lacks_and_an_offline_node(cloud: Cloud) -> None:
+    def change() -> None:
+        cloud.add_node(3)
+        cloud.env.overrides.set(PASSWORD, "tuesday", all_nodes=True)
+
+    cloud.env.overrides.set(PASSWORD, "monday", all_nodes=True)
+    cloud.sync()
+    back_up_and_restore(cloud, change)
+    offline = (cloud.root / "node-1").rename(cloud.root.with_name("offline"))
+    assert cloud.cli("sync").code == 3
+    result = cloud.cli("sync", "--accept-node")
+    assert (result.code, "blocked" in result.out) == (0, False), result.out
+    offline.rename(cloud.root / "node-1")
+    cloud.sync()
+    assert read_passwords(cloud, 1, 2, 3) == {"tuesday"}
+    cloud.add_node(4)
+    deploy(cloud, 1, 2, 3, 4)
+    assert read_passwords(cloud, 1, 2, 3, 4) == {"tuesday"}

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -48,12 +49,12 @@ def accept_disputed_values(editor: OverrideEditor, node_ids: Collection[str]) ->
         return [*(rule for rule in rule_set.rules if rule not in outdated), *proposals]
 
     request = ChangeRequest("sync --accept-node", edit, "kept after a restore", ownership=Ownership.TAKE)
-    for error in replace(editor, confirm=_check_nodes_keep_values).change(request).errors:
+    for error in replace(editor, confirm=partial(_check_nodes_keep_values, absent_ids)).change(request).errors:
         raise error
 
 
-def _check_nodes_keep_values(preview: ChangeResult) -> None:
-    if preview.value_changes:
+def _check_nodes_keep_values(absent_ids: set[str], preview: ChangeResult) -> None:
+    if any(not absent_ids.issuperset(change.node_ids) for change in preview.value_changes):
         raise AmbiguousError(
             "the nodes' values cannot be stored as rules without changing another value; no rule was changed",
             hint="find the blocked overrides with `configdb-sync override list`, and change or remove each of them",
@@ -71,10 +72,14 @@ def _build_node_rule(data: NodeData, key: KeyPath, editor: OverrideEditor) -> Ru
     rules = {rule.data_source: rule for rule in iter_keeping_rules(data, [key], editor.now)}
     for source in filter(rules.__contains__, (*data.hierarchy, *rules)):
         rule = replace(rules[source], author=editor.author)
-        values = (get_value(document, key) for document in data.kept_values.values())
-        is_everywhere = all(value is ABSENT or is_json_equal(value, rule.target) for value in values)
-        return replace(rule, data_source=None) if is_everywhere else rule
+        return replace(rule, data_source=None) if _has_only_value(data, rule) else rule
     return None
+
+
+def _has_only_value(data: NodeData, rule: Rule) -> bool:
+    """Return whether a node has a rule's value, and none of its files has another."""
+    values = [value for document in data.kept_values.values() if (value := get_value(document, rule.key)) is not ABSENT]
+    return bool(values or rule.remove) and all(is_json_equal(value, rule.target) for value in values)
 
 
 def _list_node_ids(rule: Rule, nodes: Sequence[NodeData]) -> set[str]:
@@ -93,12 +98,13 @@ def _widen_scopes(
     for template, node_ids in groups.items():
         old = {rule.scope: rule for rule in old_rules if rule.key == template.key and not rule.scope.is_level}
         remaining_ids = set(node_ids)
+        agreeing_ids = node_ids | {data.node.id for data in nodes if _has_only_value(data, template)}
         for scope in (*old, ALL_NODES, *roles, *(Scope("node", node_id) for node_id in sorted(node_ids))):
             rule = replace(template, scope=scope, sensitive=any(rule.sensitive for rule in old.values()))
             if (
                 remaining_ids
                 and (covered_ids := _list_node_ids(rule, nodes)) & remaining_ids
-                and covered_ids <= node_ids
+                and covered_ids <= agreeing_ids
             ):
                 remaining_ids -= covered_ids
                 yield replace(rule, manager=old[scope].manager) if scope in old else rule

@@ -13,7 +13,7 @@ from configdb_sync.core.overrides.render.disputes import build_dispute
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
-from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys, is_written_by_deployment
+from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys
 from configdb_sync.core.sync.attribute.overridden_leaves import replace_leaves
 from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.errors import NewerThanBackupError
@@ -22,8 +22,8 @@ from configdb_sync.errors import NewerThanBackupError
 def add_disputes(rendering: Rendering, documents: Mapping[str, NodeValues], stage: Stage | None) -> NodeData:
     """Return the node's data with a dispute for each key on which its files contradict the backup's ``rendering``."""
     data, sources = rendering.data, [node_values.source for node_values in documents.values()]
-    # A file that Fuel has just written has no overrides, so it says nothing about them.
-    intact = [source for source in sources if not (stage and is_written_by_deployment(source, stage))]
+    # In a deployment, a file without a marker may just have been written by Fuel, and says nothing about overrides.
+    intact = [source for source in sources if stage is None or source.marker.keys]
     paths = {path for source in intact for path in _iter_newer_leaves(source, rendering)}
     # A rule is suspended as a whole, so all of its key is kept.
     paths |= {rule.key for rule in rendering.used_rules if overlaps_any(rule.key, paths)}

@@ -27,6 +27,7 @@ from configdb_sync.core.overrides.report.warnings import find_changed_lists
 from configdb_sync.core.sync.attribute.base_values import NodeValues
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
 from configdb_sync.core.sync.attribute.evidence import NODE_LISTS
+from configdb_sync.core.sync.attribute.lost_records import has_lost_base_values
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_changes
 from configdb_sync.core.sync.attribute.plugin_copies import correct_globals, follow_copies
 from configdb_sync.core.sync.decide.newer_overrides import add_disputes
@@ -83,7 +84,7 @@ def render_rules(
         data = replace(data, ledger=replace(data.ledger, changed_lists=lists))
     ledger = add_copies_to_ledger(data, replaced_values, records, active_rules)
     ledger = replace(ledger, retired=ledger.retired.union(_iter_retired_secrets(data, replaced_values, rules.masker)))
-    is_restored = node.supports_writes and any(record.restored for record in node.records.local.values())
+    is_restored = node.supports_writes and _is_newer_than_state(node, documents)
     prefers_backup = node.supports_writes and node.options.ambiguity_winner is Accept.CONFIGDB
     if is_restored or prefers_backup:
         ledger = replace(ledger, disputes=frozenset())
@@ -91,6 +92,12 @@ def render_rules(
     if is_restored and not prefers_backup:
         rendering = render(add_disputes(rendering, documents, node.options.stage), rule_set, rules.now)
     return rule_set, rendering
+
+
+def _is_newer_than_state(node: OpenNode, documents: Mapping[str, NodeValues]) -> bool:
+    """Return whether the node's records come from a backup, or it got its overrides after the backup was taken."""
+    is_unknown = any(has_lost_base_values(node_values.source, node.remote) for node_values in documents.values())
+    return is_unknown or any(record.restored for record in node.records.local.values())
 
 
 def _iter_retired_secrets(data: NodeData, stored_values: Documents, masker: Masker) -> Iterator[KeyDigest]:
