@@ -85,7 +85,8 @@ PARTLY_REFUSED = "node restore"
 COMMANDS_WITHOUT_VALUES = re.compile(
     r"approve|serve (configdb|tenants)"
     r"|tenant (create|set|delete|recover|move|adopt|purge|repair|token|check|usage|policy)"
-    r"|admin (restore|load|api|status-page|finish-nodes|keystone register|services (apply|status)|hiera-backend remove)"
+    r"|admin (restore|load|api|status-page|finish-nodes|keystone register|hiera-backend remove)"
+    r"|admin services (apply|install|status)"
     r"|admin encryption (create-key|add-key|list-keys|convert|drop-key)"
 )
 """The commands that never display a cloud's settings. The pages of ``serve tenants`` have their own test."""
