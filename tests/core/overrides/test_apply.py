@@ -128,7 +128,9 @@ def test_an_export_recreates_every_kind_of_rule(
     overrides = cloud.env.overrides
     overrides.set("nova.db_password", "hunter2-expired", node=1, duration="1m")
     cloud.clock.advance(DAY)
-    overrides.set_many({"workers": 4, "nova.db_password": "hunter2\nline 2\n"}, all_nodes=True, reason="why")
+    overrides.set_many(
+        {"workers": 4, "nova.db_password": "hunter2\nline 2\n"}, all_nodes=True, reason="why", change_type=True
+    )
     overrides.set("workers", "8", all_nodes=True, duration="1h", change_type=True)
     overrides.set("workers", {"api": 1}, node=1, change_type=True)
     overrides.set("workers.api", "2", node=1, change_type=True)

@@ -5,11 +5,12 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from datetime import datetime
+from itertools import starmap
 
 from msgspec import UNSET
 
 from configdb_sync.basics.common.clock import generate_run_id
-from configdb_sync.basics.common.jsonvalues import dumps, hash_value, is_json_equal
+from configdb_sync.basics.common.jsonvalues import dumps, hash_value, is_json_equal, iter_scalars
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import parse_key
@@ -27,6 +28,7 @@ from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import is_for_missing_service, render
 from configdb_sync.core.overrides.report.results import ExportResult
 from configdb_sync.core.overrides.validate.rules import Proposal, find_parent_rules, validate_and_convert_value
+from configdb_sync.core.overrides.validate.secret_values import is_multiline_password
 from configdb_sync.core.overrides.validate.values import InvalidRuleError
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
@@ -42,7 +44,7 @@ def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterabl
     nodes_in_scope = [
         data for data in nodes if rule.scope.matches(data.node) and not is_for_missing_service(data, rule)
     ]
-    if nodes_in_scope:
+    if nodes_in_scope and not any(starmap(is_multiline_password, iter_scalars(rule.value, rule.key))):
         for new_key, change_type in ((False, False), (True, False), (False, True)):
             proposal = Proposal(rule, new_key=new_key, change_type=change_type, interpolate=interpolate)
             with suppress(InvalidRuleError):

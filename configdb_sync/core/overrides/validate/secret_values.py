@@ -19,16 +19,20 @@ type IsSecret = Callable[[KeyPath], bool]
 _CONTROL_NAMES = {"\n": "line feed", "\r": "carriage return", "\t": "tab"}
 
 
+def is_multiline_password(key: KeyPath, value: Json) -> bool:
+    """Return whether a value has several lines under a secret's name, and is not a PEM block such as a private key."""
+    return isinstance(value, str) and "\n" in value.strip() and "-----BEGIN " not in value and is_secret_path(key)
+
+
 def check_visible(key: KeyPath, text: str, is_secret: IsSecret, *, may_have_lines: bool = False) -> None:
     """Raise ``InvalidRuleError`` if a secret has a character that an editor or a shell may have added unnoticed.
 
-    A password has one line. Several lines are accepted as they are in a PEM block, such as a private key, under a key
-    whose name does not suggest a secret, or if ``may_have_lines`` is true.
+    A text of several lines is accepted as it is, unless it ``is_multiline_password`` and ``may_have_lines`` is false.
     """
     if (text.isprintable() and text == text.strip()) or not is_secret(key):
         return
     if "\n" in text.strip():
-        if may_have_lines or "-----BEGIN " in text or not is_secret_path(key):
+        if may_have_lines or not is_multiline_password(key, text):
             return
         raise InvalidRuleError(
             f"the secret value of {format_key(key)} has several lines, so it contains a line feed (U+000A)",
