@@ -8,6 +8,7 @@ from msgspec.structs import asdict
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.store.records import load_edited_keys
@@ -115,14 +116,15 @@ def build_export(
                 or "the environment was never synced, or its records were deleted;"
                 " run `configdb-sync status` to list the other environments",
             )
+    failed_checks = {}
+    for entry in environments:
+        with OptionalSteps().attempt(Step.STATUS):
+            if entry.status != "DELETED" and (text := read_decision(history, entry.environment).failed_check):
+                failed_checks[entry.environment] = text
     return StatusExport(
         environments,
         render_single_file(reader, environments, history.clock.now()) if with_html else None,
-        failed_checks={
-            entry.environment: text
-            for entry in environments
-            if entry.status != "DELETED" and (text := read_decision(history, entry.environment).failed_check)
-        },
+        failed_checks=failed_checks,
         obstacles=obstacles,
         restorable_ids={entry.environment: _list_restorable_ids(registry, entry) for entry in environments},
     )
