@@ -2,7 +2,6 @@
 
 import json
 import random
-from collections.abc import Iterator
 from datetime import UTC, date, datetime
 from pathlib import Path
 from typing import Any
@@ -23,9 +22,7 @@ from tests.core.overrides.front_ends import (
     FrontEnds,
     look_up_with_hiera,
 )
-from tests.support.admin_endpoint import open_admin_endpoint
 from tests.support.cloud import Cloud
-from tests.support.configdb_server import Api
 
 BASE = {"tls": True, "size": 20, "name": "east", "ports": [80], "limits": {"soft": 1}}
 VALUES = {
@@ -61,12 +58,6 @@ def cloud(empty_cloud: Cloud) -> Cloud:
         empty_cloud.path(node_id).parent.with_suffix(".yaml").write_text(HIERA_CONFIG)
     empty_cloud.sync()
     return empty_cloud
-
-
-@pytest.fixture
-def front_ends(cloud: Cloud, served_api: Api) -> Iterator[FrontEnds]:
-    with open_admin_endpoint(cloud.env.session) as admin:
-        yield FrontEnds(cloud, admin, served_api)
 
 
 def assert_same_json(actual: Any, expected: Any) -> None:

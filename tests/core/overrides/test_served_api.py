@@ -40,7 +40,7 @@ def test_every_kind_of_write_is_effective_at_once_and_in_the_history(cloud: Clou
         ("PUT", build_url(2), {"workers": 7}, [8, 7]),
         ("PUT", build_url(2), {}, [8, 8]),
         ("PATCH", build_url(None, "overrides/keys/delete"), [["workers"]], [2, 2]),
-        ("PATCH", build_url(1, "values/keys/set"), [["workers", 3]], [3, 2]),
+        ("PATCH", build_url(None, "values/keys/set"), [["inherited", 3]], [2, 2]),
         ("POST", build_url(None, "overrides/history/1/revert"), ..., [9, 9]),
     )
     for method, url, body, expected in writes:
@@ -114,7 +114,7 @@ def test_refused_write_changes_nothing(cloud: Cloud, api: Api) -> None:
     assert put(headers={"X-Configdb-Comment": "x" * 1001}).status_code == 409
     assert api.put(build_url(), data="{", content_type="application/json").status_code == 400
     assert list_changes(cloud) == []
-    api.request_ok("PUT", "/environments/5/resources/bookkeeping/overrides", {"rules": "damaged"})
+    cloud.put_overrides(None, "bookkeeping", {"rules": "damaged"})
     assert put().status_code == 409
     assert api.request_ok("GET", build_url()) == {}
 

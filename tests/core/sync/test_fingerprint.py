@@ -16,7 +16,7 @@ from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.rules import Scope
 from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.read.fingerprint import NodeFingerprint, decode_fingerprint, encode_fingerprint
-from tests.core.sync.helpers import run_config, set_override
+from tests.core.sync.helpers import change_stored_value, set_override
 from tests.core.sync.master import Master
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine
 from tests.support.trees import create_node_tree, create_node_trees
@@ -98,7 +98,7 @@ def test_any_change_invalidates_the_fingerprint(
     elif change == "override":
         set_override(cli, "globals", "2", "use_syslog", False)
     elif change == "values":
-        run_config(cli, "set", "globals", "2", "--key", "use_syslog", "--type", "bool", "--value", "false", env=5)
+        change_stored_value(cli, "globals", "2", ("use_syslog",), False)
     elif change == "root":
         set_override(cli, "globals", None, "added", 1)
     elif change == "setting":
