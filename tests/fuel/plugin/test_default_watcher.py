@@ -8,11 +8,13 @@ from contextlib import ExitStack, contextmanager
 import pytest
 import yaml
 
+from configdb_sync.api import Workspace
 from tests.formats.frozen import thaw
 from tests.fuel.plugin import machine as machines
 from tests.fuel.plugin.conftest import ROOT
 from tests.fuel.plugin.jail import create_jail
 from tests.fuel.plugin.tasks import write_settings
+from tests.support.clocks import ManualClock
 from tests.support.deployment_data import write_client_config, write_master_config
 from tests.support.keystone import PASSWORD, USER
 from tests.support.nailgun import create_nailgun, serve_nailgun
@@ -82,12 +84,16 @@ def test_new_installation_reports_drift_and_expiry_until_it_is_removed(jail, mac
         write_settings(jail, f"nailgun: {url}\nlogin: {{auth_url: '{url}/keystone/v3'}}\n")
         deploy(machine)
         assert "watch: on in the settings, running, up to date" in run(machine, "configdb-sync admin services status")
-        run(machine, "configdb-sync override set use_syslog=false --node 2 --for 15s --sync")
+        run(machine, "configdb-sync override set use_syslog=false --node 2 --for 1h --sync")
         assert yaml.safe_load(paths[1].read_text())["use_syslog"] is False
+        # This clock is in the past, so the rule has expired for the machine.
+        with Workspace(jail.root / "var/lib/configdb-sync", clock=ManualClock()) as workspace:
+            workspace.environment(5).overrides.set("use_syslog", False, node=2, duration="1h")
         paths[0].write_text(paths[0].read_text().replace("use_syslog: true", "use_syslog: false"))
 
         def has_notifications():
-            run(machine, f"systemctl start {SERVICE}")
+            # The timer's own check may have begun before the changes. systemd allows only a few starts in a row.
+            run(machine, f"systemctl reset-failed; systemctl start {SERVICE}")
             text = " ".join(notification["message"] for notification in nailgun.notifications)
             return "files were changed on nodes: node 1" in text and "expired overrides are still on nodes" in text
 
