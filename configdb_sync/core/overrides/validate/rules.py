@@ -247,13 +247,14 @@ def _check_mapping_is_whole(
 ) -> None:
     """Raise ``InvalidRuleError`` if a rule creates an incomplete mapping that a task may use instead of its default.
 
-    Without the manifests, only the user can know that no task does.
+    Without the manifests, only the user can know that no task does, and says so once.
     """
     rule = proposal.rule
     related_rules = [other for other in rules if other.key == rule.key[:1]]
     for data in nodes:
         tasks = find_fragment_readers(data, rule, select_active_rules(related_rules, data.node, now), reader_map)
-        if tasks or (tasks is None and not proposal.new_key):
+        is_accepted = proposal.new_key or get_blocks(data.rendered, rule.key[0])
+        if tasks or (tasks is None and not is_accepted):
             hint = f"give the whole mapping, as in {format_key(rule.key[:1])}='{{{rule.key[1]}: ..., ...}}'"
             if not tasks:
                 hint = f"select only the nodes that have {format_key(rule.key[:1])}, {hint}, or use `new_key`"
