@@ -288,14 +288,14 @@ def test_new_key_file_comes_with_the_line_that_uses_it(cli: CommandLine, tmp_pat
 
 
 @pytest.mark.slow
-def test_restore_says_which_later_overrides_go_back(example: CommandLine, tmp_path: Path) -> None:
+def test_restore_says_that_later_overrides_stay(example: CommandLine, tmp_path: Path) -> None:
     example("override", "set", "rabbit.user=first", "--all", "--sync")
     example("admin", "backup", tmp_path / "backup.tgz")
     example("override", "set", "rabbit.user=second", "debug=true", "--all", "--sync")
     output = example("admin", "restore", tmp_path / "backup.tgz", "--replace").out
-    assert ("applies the overrides in the backup" in output, "keeps its current value" in output) == (True, True)
+    assert "keeps its values until you choose" in " ".join(output.split())
     assert example("sync").code == ExitCode.PARTIAL
-    for key, value in (("rabbit.user", "first"), ("debug", True)):
+    for key, value in (("rabbit.user", "second"), ("debug", True)):
         assert example("lookup", key, "--node", 2, "--from", tmp_path / "cloud", "-f", "json").json == value
 
 

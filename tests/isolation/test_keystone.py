@@ -118,4 +118,4 @@ def test_tenants_admin_cannot_reach_another_tenant_through_the_running_services(
         user = Api(read_public_port(process), master.tokens["tenant-admin"])
         assert [user.get(f"/v1.0/{tenant}").status for tenant in ("blue", "scarlet")] == [200, 403]
         assert Api(admin.port, master.tokens["operator"]).get("/v1.0/scarlet").status == 200
-        assert [send("service", method, path).status_code for method, path in attack] == [200, 204, 204]
+        assert [send("service", method, path).status_code for method, path in attack] == [200, 204, 409]

@@ -12,6 +12,7 @@ from configdb_sync.api.wiring.server_hooks import SessionHooks
 from configdb_sync.configdb.server.app import create_app
 from tests.support.cloud import Cloud
 from tests.support.configdb_server import Api
+from tests.support.nailgun import create_nailgun, serve_in_process
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite"])]
 
@@ -84,10 +85,11 @@ def test_no_request_can_remove_what_the_overrides_depend_on(cloud: Cloud, api: A
 
 
 def test_an_environment_can_be_deleted_as_the_refusal_says(cloud: Cloud, api: Api) -> None:
-    for node_id in (1, 2):
-        cloud.remove_node(node_id)
     (command,) = re.findall(r"`configdb-sync (.*?)`", api("DELETE", ENV).json["msg"])
-    assert cloud.cli(*command.split()).code == 0
+    with serve_in_process(create_nailgun("9.0.1", 6, {9: ["compute"]})) as url:
+        cloud.settings["nailgun"] = url
+        result = cloud.cli(*command.split())
+    assert result.code == 0, result.out + result.err
     assert api("DELETE", ENV).status_code == 204
 
 

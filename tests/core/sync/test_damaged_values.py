@@ -4,11 +4,13 @@ import itertools
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 import yaml
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.core.overrides.parse.raw_documents import RawEditor
 from tests.core.sync.editing import drop_comments
 from tests.core.sync.helpers import delete_local_records, get_values, run_config, set_override
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result
@@ -70,7 +72,9 @@ class Node:
 
     def damage_values(self, damage: str) -> None:
         command, *options = DAMAGES[damage]
-        run_config(self.cli, command, "globals", "1", *options, env=5)
+        # Release 0.1.5 accepted these commands, and what it stored must still be repaired.
+        with mock.patch.object(RawEditor, "_keep_node_values", lambda _, edit: edit):
+            run_config(self.cli, command, "globals", "1", *options, env=5)
 
     def edit(self, old: str, new: str) -> None:
         assert old in self.path.read_text()

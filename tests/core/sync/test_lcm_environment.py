@@ -67,8 +67,7 @@ def test_dropping_a_data_source_that_is_named_like_a_directory_is_not_taken_for_
     option = "configuration.nova_config.DEFAULT/debug.value=true"
     assert cli("override", "set", option, "--node", 1, "--sync").code == ExitCode.OK
     result = cli(*sync, "--data-sources=-override/node")
-    assert result.code == ExitCode.PARTIAL, result
-    assert "no longer a data source" in result.out
+    assert result.code == ExitCode.OK, result
     assert "lcm" not in result.out + result.err
     assert "directory" not in result.out + result.err
 
