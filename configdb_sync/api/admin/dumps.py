@@ -52,11 +52,12 @@ def load_dump(
         manifest = dump.renumber_manifest(manifest, environment_id)
     with session.open_client(comment=reason) as client:
         importer = dump.EnvironmentImport(client, manifest)
-        if client.get_environment(manifest.env) is None:
+        is_new = client.get_environment(manifest.env) is None
+        if is_new:
             # The dump takes the place of a lost ConfigDB, and may be older than the nodes' files.
             with closing(session.open_database()) as database:
                 mark_records_restored(database, manifest.env)
-        if not overwrite or client.get_environment(manifest.env) is None:
+        if is_new or not overwrite:
             return manifest.env, importer.load(dump_entries, replace=overwrite)
         storage = OverrideStorage.open(client, manifest.env)
         inventory = session.load_inventory(client, manifest.env)

@@ -4,11 +4,14 @@ from pathlib import Path
 
 import click
 
+from configdb_sync.api.admin.newer_values import keep_newer_values
 from configdb_sync.api.admin.state import create_backup, restore_backup
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.basics.common.wording import format_problems
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import STATE_SETTINGS, NamedPath, with_session
-from configdb_sync.cli.output import show_message
+from configdb_sync.cli.output import show_escaped_lines, show_message
+from configdb_sync.errors import NewerThanBackupError
 from configdb_sync.operations.backup.archive import STATE_DATABASE_NAME, BackupManifest
 
 _file_argument = click.argument("file", type=NamedPath(dir_okay=False))
@@ -40,6 +43,9 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
 
     The whole backup FILE is verified before anything is changed. To replace a damaged database, you must stop the
     configdb-sync services first. A copy of the damaged database is kept in the state directory.
+
+    The command then reads the nodes' files, without changing them. A node whose overrides differ from the backup keeps
+    its values, also in later deployments, until you choose.
     """
     result = restore_backup(session, file, replace=replace)
     manifest = result.manifest
@@ -50,17 +56,25 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
             f"The files of the unusable database were kept in {result.kept_directory}. They may contain passwords in"
             " clear text, so delete them when you no longer need them."
         )
-    show_message(
-        "Run `configdb-sync sync` before Fuel's next deployment replaces the nodes' files. A node whose overrides"
-        " differ from the backup keeps its values until you choose."
-        " The tokens in the backup are valid again, even if you have replaced them."
-    )
+    show_message("The tokens in the backup are valid again, even if you have replaced them.")
     show_message(
         "If you use the systemd services, run `configdb-sync admin services apply` so that they use the restored data."
     )
     _show_external_database_hints(manifest, "restored", "pg_restore --clean --if-exists -d NAME FILE")
     if manifest.external_databases:
         show_message("If you run pg_restore after this command, repeat this command with --replace.")
+    show_newer_values(session)
+
+
+def show_newer_values(session: Session, environment_id: int | None = None) -> None:
+    """Save the nodes' overrides that are newer than the restored data, and say which nodes differ or were not read."""
+    errors = keep_newer_values(session, environment_id)
+    show_escaped_lines(format_problems(errors))
+    if not all(isinstance(error, NewerThanBackupError) for error in errors):
+        show_message(
+            "Fix this, and run `configdb-sync sync` before Fuel's next deployment."
+            " Otherwise, the files that could not be read get the restored values, even if theirs are newer."
+        )
 
 
 def _show_external_database_hints(manifest: BackupManifest, action: str, suggested_command: str) -> None:

@@ -7,6 +7,7 @@ import click
 from configdb_sync.api.admin.dumps import load_dump, write_dump
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.cli.admin.backup import show_newer_values
 from configdb_sync.cli.help import command
 from configdb_sync.cli.options import (
     CONNECTION_SETTINGS,
@@ -56,3 +57,5 @@ def load(session: Session, *, environment: int | None, replace: bool, reason: st
     """
     environment_id, counts = load_dump(session, directory, environment, overwrite=replace, reason=reason)
     show_message(f"environment {environment_id}: {counts.written} documents written, {counts.unchanged} unchanged.")
+    if not (counts.unchanged or replace):
+        show_newer_values(session, environment_id)

@@ -51,6 +51,7 @@ class RunOptions:
         unsafe_share: The fraction of a document's keys, from 0 to 1, that may be removed without approval.
         plan_digest: If set, the sync proceeds only if its plan has this digest.
         stage: The deployment stage that started the sync, or None for a manual sync.
+        writes_files: If false, the files that would change stay pending.
     """
 
     environment: int
@@ -67,6 +68,7 @@ class RunOptions:
     plan_digest: str | None = None
     stage: Stage | None = None
     within: frozenset[str] | None = None
+    writes_files: bool = True
 
     def check(self) -> None:
         """Raise ``SettingsError`` if an option is invalid. Checking early avoids repeating the error for each node."""

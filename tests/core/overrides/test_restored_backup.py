@@ -107,9 +107,11 @@ CHANGES: dict[str, Callable[[Any], object]] = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("choice", ["node", "configdb"])
+@pytest.mark.parametrize(("choice", "syncs_first"), [("node", True), ("node", False), ("configdb", False)])
 @pytest.mark.parametrize("change", CHANGES)
-def test_any_newer_override_is_kept_until_the_operator_chooses(cloud: Cloud, change: str, choice: str) -> None:
+def test_any_newer_override_is_kept_until_the_operator_chooses(
+    cloud: Cloud, change: str, choice: str, syncs_first: bool
+) -> None:
     rules = cloud.env.overrides
     rules.set_many({"workers": 4, "added": 1, "limits": {"a": 1, "b": 2}}, all_nodes=True, new_key=True)
     rules.set(OPTION, 20, role="compute")
@@ -117,7 +119,8 @@ def test_any_newer_override_is_kept_until_the_operator_chooses(cloud: Cloud, cha
     files = {"configdb": read_files(cloud)}
     back_up_and_restore(cloud, lambda: CHANGES[change](rules))
     files["node"] = read_files(cloud)
-    assert cloud.cli("sync").code == 3
+    if syncs_first:
+        assert cloud.cli("sync").code == 3
     assert read_files(cloud) == files["node"]
     deploy(cloud, 1, 2)
     assert read_files(cloud) == files["node"]
@@ -127,6 +130,25 @@ def test_any_newer_override_is_kept_until_the_operator_chooses(cloud: Cloud, cha
     deploy(cloud, 1, 2)
     cloud.sync()
     assert read_files(cloud) == files[choice]
+
+
+@pytest.mark.slow
+def test_a_restore_writes_no_file_and_names_the_nodes_that_differ_or_cannot_be_read(cloud: Cloud) -> None:
+    rules, path = cloud.env.overrides, cloud.root.with_name("backup.tgz")
+    rules.set("workers", 4, all_nodes=True)
+    assert cloud.cli("admin", "backup", path).code == 0
+    rules.unset("workers", all_nodes=True)
+    rules.set(PASSWORD, "tuesday", all_nodes=True)
+    cloud.sync()
+    cloud.path(1).write_text("a: [")
+    content = cloud.path(2).read_bytes()
+    result = cloud.cli("admin", "restore", path, "--replace")
+    assert (result.code, cloud.path(2).read_bytes()) == (0, content)
+    assert "node 2, file astute.yaml: the overrides of nova.db_password differ" in result.out
+    assert "node 1, file astute.yaml" in result.out
+    assert "before Fuel's next deployment" in result.out
+    deploy(cloud, 1, 2)
+    assert (read_passwords(cloud, 2), cloud.read_key("workers")) == ({"tuesday"}, [4, 4])
 
 
 @pytest.mark.slow
@@ -174,7 +196,7 @@ def test_an_old_dump_in_place_of_a_lost_configdb_is_a_restore_too(cloud: Cloud) 
     cloud.env.overrides.set(PASSWORD, "tuesday", all_nodes=True)
     cloud.sync()
     cloud.settings["configdb_database"] = f"sqlite:///{dump}.sqlite"
-    assert (cloud.cli("admin", "load", dump).code, cloud.cli("sync").code) == (0, 3)
+    assert cloud.cli("admin", "load", dump).code == 0
     deploy(cloud, 1, 2)
     assert read_passwords(cloud) == {"tuesday"}
 

@@ -34,7 +34,7 @@ def add_disputes(rendering: Rendering, documents: Mapping[str, NodeValues], stag
         values = [get_value(source.file_values, key) for source in intact if overlaps_any(key, source.marker.keys)]
         if values and get_value(found[name], key) is not ABSENT:
             found[name] = replace_leaves(found[name], {key: values[0]}, found[name])
-    disputes = frozenset(build_dispute(key, rendering.used_rules) for key in keys)
+    disputes = frozenset(rendering.disputes).union(build_dispute(key, rendering.used_rules) for key in keys)
     return replace(data, ledger=replace(data.ledger, disputes=disputes), found=found)
 
 

@@ -86,7 +86,7 @@ def render_rules(
     ledger = replace(ledger, retired=ledger.retired.union(_iter_retired_secrets(data, replaced_values, rules.masker)))
     is_restored = node.supports_writes and _is_newer_than_state(node, documents)
     prefers_backup = node.supports_writes and node.options.ambiguity_winner is Accept.CONFIGDB
-    if is_restored or prefers_backup:
+    if prefers_backup:
         ledger = replace(ledger, disputes=frozenset())
     rendering = render(replace(data, ledger=ledger), rule_set, rules.now)
     if is_restored and not prefers_backup:

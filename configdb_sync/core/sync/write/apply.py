@@ -271,6 +271,8 @@ class NodeApplier:
 
     def write_files(self) -> None:
         """Save pending sync records, write the files, and then confirm the records of the successful writes."""
+        if not self.node.options.writes_files:
+            self.active = {name: item for name, item in self.active.items() if item.file_action is FileAction.NONE}
         prepared_writes: dict[str, PreparedWrite] = {}
         for name, decision in list(self.active.items()):
             with self._catch_document_error(name, "write"):
