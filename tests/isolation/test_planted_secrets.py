@@ -125,6 +125,20 @@ def test_tenant_gets_no_secret_and_the_node_gets_all(fuel: Fuel) -> None:
         assert reply.json["effective"]["storage"] == {"size": "small", "lvm": False}
 
 
+@pytest.mark.sample("None")
+@pytest.mark.parametrize("content", ["ldap_bind: rotated", "other: 1", None])
+def test_copy_in_globals_stays_masked_after_the_original_is_gone(fuel: Fuel, content: str | None) -> None:
+    path = fuel.cloud.path(1, "override/common")
+    if content is None:
+        path.unlink()
+    else:
+        path.write_text(content)
+    assert fuel.cloud.cli("sync", "--accept-node").code == 0
+    assert fuel.cloud.read_effective(1, "globals")["bind_copy"] == SECRETS["override/common"]
+    with open_services(fuel.cloud.command_line.state, CALLERS) as services:
+        assert find_secrets_for_tenant(services) == {}
+
+
 def test_status_of_an_invalid_file_quotes_no_secret(fuel: Fuel) -> None:
     templates = (
         *("ldap_bind: *{0}", "ldap_bind: !{0} x", "ldap_bind: {0}: x", 'ldap_bind: "{0}', "{0}", "- {0}"),

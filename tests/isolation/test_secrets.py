@@ -169,20 +169,20 @@ def test_secrets_that_were_collected_during_a_sync_are_collected_again(
 ) -> None:
     """If ConfigDB has no revisions, only the sync history shows that the data has changed."""
     monkeypatch.setattr(ConfigDBClient, "get_definition_revisions", lambda *_: None)
-    hiera = create_node_tree(tmp_path / "nodes", "2", 1, globals=f"copy: {PLUGIN['api']}")
+    hiera = create_node_tree(tmp_path / "nodes", "2", 1)
+    with (hiera / "astute.yaml").open("a") as astute:
+        astute.write("copy: CANARY-later\n")
     sync = ("sync", "--env", 1, "--from", tmp_path / "nodes", "--tenant", "blue")
     assert cli(*sync).code == 0
     with (hiera / "astute.yaml").open("a") as astute:
-        astute.write(f"array: {PLUGIN}")
-    url, early_replies = NODE_URL.replace("astute", "globals"), []
+        astute.write("ipmi_password: CANARY-later\n")
+    early_replies = []
     with open_services(cli.state, CALLERS) as services:
         # A sync calls this method just before it uploads the values.
-        monkeypatch.setattr(
-            RemoteEnvironment, "store_secret_fields", lambda _: early_replies.append(read(services, url))
-        )
+        monkeypatch.setattr(RemoteEnvironment, "store_secret_fields", lambda _: early_replies.append(read(services)))
         assert cli(*sync).code == 0
-        assert early_replies[0].json["effective"] == {"copy": PLUGIN["api"]}
-        assert read(services, url).json["effective"] == {"copy": MASK}
+        assert early_replies[0].json["effective"]["copy"] == "CANARY-later"
+        assert read(services).json["effective"]["copy"] == MASK
 
 
 def test_copy_of_the_services_own_password_is_masked(services: Services) -> None:

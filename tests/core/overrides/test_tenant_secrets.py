@@ -119,9 +119,41 @@ def test_setting_does_not_hide_a_name_that_fuel_uses(name: str) -> None:
         ({"other": {"name": "https://ldap/?q=open%20sesame"}}, "open sesame"),
     ],
 )
-def test_copy_of_an_operators_value_is_masked_in_globals(computed: dict[str, Any], secret: object) -> None:
-    document = mask(override__common={"ldap": {"bind": secret}}, globals={**computed, "backend": "swift"})["globals"]
-    assert document == {key: dict.fromkeys(block, MASK) for key, block in computed.items()} | {"backend": "swift"}
+@pytest.mark.parametrize("data_source", ["globals", "nodes", "override__configuration__default_route"])
+@pytest.mark.parametrize("original", ["present", "changed", "missing"])
+def test_copy_of_an_operators_value_is_masked_in_computed_files(
+    computed: dict[str, Any], secret: object, data_source: str, original: str
+) -> None:
+    """The original is also missing if its file is no data source. ``other.name`` is one of Fuel's keys."""
+    operators = {"present": {"ldap": {"bind": secret}}, "changed": {"ldap": {"bind": "new"}}, "missing": {}}[original]
+    fuel_data = {"backend": "swift", "level": "WARN", "hosts": "10.0.0.2:5673, 10.0.0.3:5673", "ttl": "604800"}
+    documents = {"astute": {"other": {"name": "swift"}}, data_source: computed | fuel_data}
+    document = mask(override__common=operators, **documents)[data_source]
+    assert document == {key: dict.fromkeys(block, MASK) for key, block in computed.items()} | fuel_data
+
+
+def test_token_that_is_a_key_is_masked_in_globals_without_its_original() -> None:
+    assert TOKEN not in str(mask(globals={"users": {TOKEN: 1}}))
+
+
+@pytest.mark.parametrize(("copy", "operators"), [("outdated", {}), ("", {"ldap_bind": ""})])
+def test_override_of_a_copied_key_is_masked_in_globals(copy: str, operators: dict[str, str]) -> None:
+    scan = SecretScan()
+    scan.add("globals", {"ldap_bind": copy}, is_from_node=True)
+    scan.add("override/common", operators, is_from_node=True)
+    scan.add("globals", {"ldap_bind": "sesame"}, is_from_node=False)
+    assert scan.finish().extend_masker(Masker(b"key"), "globals", {"ldap_bind": "sesame"}).is_secret(["ldap_bind"])
+
+
+@pytest.mark.parametrize(
+    ("overrides", "is_masked"), [({"region": "east"}, False), ({"bind": "east"}, True), ({}, True)]
+)
+def test_copy_of_an_override_is_visible_only_while_the_override_is(overrides: dict[str, str], is_masked: bool) -> None:
+    scan = SecretScan()
+    scan.add("astute", {"region": "west"}, is_from_node=True)
+    scan.add("astute", overrides, is_from_node=False)
+    scan.add("globals", {"copy": "east"}, is_from_node=True)
+    assert scan.finish().extend_masker(Masker(b"key"), "globals", {"copy": "east"}).is_secret(["copy"]) is is_masked
 
 
 @pytest.mark.parametrize("data_source", ["astute", "globals"])
@@ -129,7 +161,7 @@ def test_override_is_visible_only_for_a_key_of_fuel(data_source: str) -> None:
     overrides = {"dns": {"servers": ["one", "two"], "added": "sesame"}, "motto": "sesame"}
     scan = SecretScan()
     scan.add(data_source, overrides, is_from_node=False)
-    scan.add(data_source, {"dns": {"servers": ["first"]}}, is_from_node=True)
+    scan.add(data_source, {"dns": {"servers": ["10.0.0.2"]}}, is_from_node=True)
     masker = scan.finish().extend_masker(Masker(b"key"), data_source, overrides)
     assert erase_digests(masker.mask((), overrides)) == {
         "dns": {"servers": ["one", "two"], "added": MASK},

@@ -7,7 +7,8 @@ under any key, so their values are masked because of their location:
 - *Foreign* values, except for addresses, small numbers and text that Fuel's base files also contain. These are the
   values in files that Fuel did not write, the service options, and the keys that an override or a manual edit adds
   to Fuel's files. They may be encoded or outdated copies of a setting, which a comparison would not find.
-- In the files that Fuel computes, such as ``globals.yaml``, the values with the key or the text of a foreign value.
+- In the files that Fuel computes, such as ``globals.yaml``, all text that comes neither from Fuel's base files nor from
+  Fuel's manifests. Puppet may have copied it from an operator's file that has since changed, or that is never synced.
 
 Anywhere else, only recognizable copies are masked.
 
@@ -41,7 +42,17 @@ _OPTION_KEYS = frozenset({CONFIGURATION_KEY, "configuration_options"})
 _PUBLIC_METADATA = frozenset(("metadata", name) for name in ("class", "group", "label", "plugin_version"))
 _FUEL_INTERFACE_FIELDS = frozenset({"bus_info", "dpdk_driver", "driver"})
 """The text fields that Nailgun itself puts in an interface's ``vendor_specific`` mapping."""
-_ADDRESS_OR_SMALL_NUMBER = re.compile(r"\d{1,3}(?:\.\d{1,3}){3}(?:[:/]\d{1,5})?|-?\d{1,5}(?:\.\d{1,5})?")
+_ADDRESS_OR_SMALL_NUMBER = re.compile(r"(?:\d{1,3}(?:\.\d{1,3}){3}(?:[:/]\d{1,5})?(?:, ?|$))+|-?\d{1,5}(?:\.\d{1,5})?")
+_FUEL_CONSTANT = re.compile(
+    r"""True | False | None | undef | <SERVICE\ DEFAULT> | /? | 100000 | 131072 | 604800 | 1048576000
+    | DEBUG | INFO | WARN | LOG_LOCAL\d | (primary-)?(controller|database|keystone|mongo|neutron|rabbitmq)
+    | admin | Default | nova | v3 | https? | rabbit | messaging- | messagingv2 | galera | external | ha_compact
+    | ceph | file | iscsi | vmdk | vmware | xfs | (BDD|LVM|RBD)-backend | themes/vendor | override | lnx
+    | rw,relatime,inode64,logbsize=256k,(delaylog,)?allocsize=4M | keystone\.token\.providers\.fernet\.Provider
+    | glance\.store\.(http|rbd|vmware_datastore)\.Store | nova\.network\.manager\.(FlatDHCP|Vlan)Manager""",
+    re.VERBOSE,
+)
+"""Matches the values that the manifests of fuel-library 9.0 to 11 write to the computed files."""
 _LONG_WORD = re.compile(r"[\w+-]{12,}")
 """Matches possible tokens. Shorter words would include interface names such as ``enp129s0f1``."""
 
@@ -54,8 +65,8 @@ class TenantSecrets:
         blocks: The top-level keys that hold a plugin's settings, even in a document that lacks their ``metadata``.
         values: The strings that are masked wherever they occur.
         fuel_texts: The values in Fuel's base files, as strings.
-        base_keys, computed_keys: The keys that Fuel has written to its base files, and to its computed files.
-        foreign_keys, foreign_texts: The keys of the foreign values, and these values as strings.
+        base_keys: The keys that Fuel has written to its base files.
+        computed_keys: The keys that have only Fuel's own values in the computed files of all nodes.
     """
 
     blocks: frozenset[str] = frozenset()
@@ -63,8 +74,6 @@ class TenantSecrets:
     fuel_texts: frozenset[str] = frozenset()
     base_keys: frozenset[Path] = frozenset()
     computed_keys: frozenset[Path] = frozenset()
-    foreign_keys: frozenset[Path] = frozenset()
-    foreign_texts: frozenset[str] = frozenset()
 
     def extend_masker(self, masker: Masker, data_source: str, document: Document) -> Masker:
         """Return a masker that also hides the plugins' settings and the foreign values in ``document``."""
@@ -76,22 +85,20 @@ class TenantSecrets:
                     if path[1:] not in _PUBLIC_METADATA:
                         paths.append(path)
                 # Numbers count as text here, because a template that omits the quotes turns a PIN into a number.
-                elif self._is_hidden(data_source, _omit_indexes(path), str(value)):
+                elif not self.is_fuel_key(data_source, _omit_indexes(path)) and not self.is_public(str(value)):
                     paths.append(path)
         return masker.with_secrets(keys=paths, values=self.values)
 
     def is_fuel_key(self, data_source: str, key: Path) -> bool:
         """Return whether a key in a data source is one of Fuel's own, even if its value is overridden."""
-        if not _may_be_from_fuel(data_source, key[0]):
-            return False
-        return key in self.base_keys or (data_source in _COMPUTED_SOURCES and key in self.computed_keys)
+        keys = self.computed_keys if data_source in _COMPUTED_SOURCES else self.base_keys
+        return _may_be_from_fuel(data_source, key[0]) and key in keys
 
-    def _is_hidden(self, data_source: str, key: Path, text: str) -> bool:
-        if text in self.fuel_texts or _ADDRESS_OR_SMALL_NUMBER.fullmatch(text):
-            return False
-        # A copy may be outdated, so its key counts too.
-        may_be_copy = data_source in _COMPUTED_SOURCES and (key in self.foreign_keys or text in self.foreign_texts)
-        return may_be_copy or not self.is_fuel_key(data_source, key)
+    def is_public(self, text: str) -> bool:
+        """Return whether a value reveals nothing, whoever has written it."""
+        return bool(
+            text in self.fuel_texts or _ADDRESS_OR_SMALL_NUMBER.fullmatch(text) or _FUEL_CONSTANT.fullmatch(text)
+        )
 
 
 class SecretScan:
@@ -108,7 +115,7 @@ class SecretScan:
         self._latest_blocks: dict[tuple[str, bool, str], Json] = {}
         self._plugin_blocks = set(known_blocks)
         self._base_keys: set[Path] = set()
-        self._computed_keys: set[Path] = set()
+        self._computed_texts: dict[Path, set[str]] = defaultdict(set)
         self._attribute_texts: set[str] = set()
         # Whether an override has added a key is known only after all of Fuel's documents have been scanned.
         self._other_texts: dict[tuple[str, Path], set[str]] = defaultdict(set)
@@ -130,17 +137,18 @@ class SecretScan:
             is_base_file, added_keys = data_source in BASE_SOURCES, self._added_keys[data_source, key]
             for path, value, is_attribute in _iter_scalars((key,), block):
                 is_from_fuel = is_fuel_block and not any(is_prefix(added_key, path) for added_key in added_keys)
-                if is_from_fuel:
-                    (self._base_keys if is_base_file else self._computed_keys).add(_omit_indexes(path))
-                else:
+                if is_fuel_block and not is_base_file:
+                    self._computed_texts[_omit_indexes(path)].add(str(value))
+                if not is_from_fuel:
                     self._other_texts[data_source, _omit_indexes(path)].add(str(value))
+                elif is_base_file:
+                    self._base_keys.add(_omit_indexes(path))
                 if is_attribute:
                     self._attribute_texts.add(str(value))
                 elif path[1:] not in _PUBLIC_METADATA:
                     self._texts[key].add(str(value))
-                    # The texts in computed files are not public, because Puppet also derives them from foreign values.
-                    if is_from_fuel and is_base_file and not is_secret_name(path[-1]):
-                        self._nailgun_texts[key].add(str(value))
+                if is_from_fuel and is_base_file and not is_attribute and not is_secret_name(path[-1]):
+                    self._nailgun_texts[key].add(str(value))
 
     def finish(self) -> TenantSecrets:
         """Return the result for the documents that were added."""
@@ -148,29 +156,38 @@ class SecretScan:
             text for key, texts in self._nailgun_texts.items() if key not in self._plugin_blocks for text in texts
         )
         secrets = TenantSecrets(
-            blocks=frozenset(self._plugin_blocks),
-            fuel_texts=fuel_texts,
-            base_keys=frozenset(self._base_keys),
-            computed_keys=frozenset(self._computed_keys),
+            frozenset(self._plugin_blocks), fuel_texts=fuel_texts, base_keys=frozenset(self._base_keys)
         )
+        secrets = replace(secrets, computed_keys=self._find_computed_keys(secrets))
         foreign = {place: texts for place, texts in self._other_texts.items() if not secrets.is_fuel_key(*place)}
-        secrets = replace(
-            secrets,
-            foreign_keys=frozenset(key for _, key in foreign),
-            foreign_texts=frozenset().union(*foreign.values()),
-        )
-        return replace(secrets, values=self._find_searched_values(secrets))
+        foreign_keys = {key for _, key in foreign}
+        values = self._find_searched_values(secrets, foreign_keys, set().union(*foreign.values()))
+        # The copy of a foreign key is not Fuel's, even while its value is public. An override may make it a secret.
+        return replace(secrets, values=values, computed_keys=secrets.computed_keys - foreign_keys)
 
-    def _find_searched_values(self, secrets: TenantSecrets) -> frozenset[str]:
+    def _find_computed_keys(self, secrets: TenantSecrets) -> frozenset[Path]:
+        """Return Fuel's keys, except where a computed file has a value of unknown origin."""
+        # Puppet also copies the overrides of the base files, which tenants can read there.
+        overrides = {
+            text for place, texts in self._other_texts.items() if secrets.is_fuel_key(*place) for text in texts
+        }
+        unexplained_keys = {
+            key for key, texts in self._computed_texts.items() if not all(map(secrets.is_public, texts - overrides))
+        }
+        return secrets.base_keys.union(self._computed_texts) - unexplained_keys
+
+    def _find_searched_values(
+        self, secrets: TenantSecrets, foreign_keys: set[Path], foreign_texts: set[str]
+    ) -> frozenset[str]:
         """Return the strings that are unusual enough to be masked inside any other string."""
         settings = self._attribute_texts.union(*(self._texts[key] for key in self._plugin_blocks))
         # Settings often refer to a role, a network or a host. Masking these names would make Fuel's data unreadable.
         fuel_names = secrets.fuel_texts.union(*secrets.base_keys)
         fuel_data = "\0".join(fuel_names)
         values = _find_tokens(settings) - fuel_names
-        foreign_tokens = _find_tokens(secrets.foreign_texts.union(*secrets.foreign_keys))
-        for text in (settings | secrets.foreign_texts | foreign_tokens) - fuel_names:
-            if is_distinctive(text) and not _ADDRESS_OR_SMALL_NUMBER.fullmatch(text) and text not in fuel_data:
+        foreign_tokens = _find_tokens(foreign_texts.union(*foreign_keys, *self._computed_texts))
+        for text in (settings | foreign_texts | foreign_tokens) - fuel_names:
+            if is_distinctive(text) and not secrets.is_public(text) and text not in fuel_data:
                 values |= {text, quote(text, safe="", errors="replace")}
         return frozenset(values)
 
