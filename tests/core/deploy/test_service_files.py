@@ -124,8 +124,15 @@ class TestOtherLines:
         with pytest.raises(UnsafeError, match="more than once"):
             computes.deploy(redeploy=True)
         deploy(computes, 9)
-        computes.override("workers", 3, "1")
-        assert (warning in str(computes.plan().interruptions), computes.plan().errors) == (True, ())
+
+    @pytest.mark.parametrize("key", ["workers", "debug", "configuration.neutron_config.DEFAULT/debug.value"])
+    def test_repeated_section_stops_fuels_tasks_whichever_key_changes(self, computes: MemoryCloud, key: str) -> None:
+        computes.nodes["1"].repeated_sections = ("libvirt",)
+        computes.override(key, 3, "1")
+        with pytest.raises(UnsafeError, match=r"has \[libvirt\] more than once"):
+            computes.deploy(redeploy=True)
+        computes.nodes["1"].repeated_sections = ()
+        assert computes.deploy(redeploy=True).deployed_ids == ("1",)
 
     def test_value_that_puppet_cannot_write_is_refused(self, computes: MemoryCloud) -> None:
         computes.override(OPTION, "a\tb", "1")

@@ -72,7 +72,7 @@ class PlanOptionCheck:
             )
             plan = add_preflight_problems(plan, due, replies, problems, masker)
             plan = add_option_facts(plan, replies.inspection, masker, planned)
-        return add_skipped_keys(add_endangered_files(plan, due, self._read_files(plan)), settled, ignored)
+        return add_skipped_keys(add_endangered_files(plan, self._read_files(plan)), settled, ignored)
 
     def hide_skipped_keys(self, changes: NodeChanges) -> NodeChanges:
         """Return a node's changes without the keys that the last plan skipped.

@@ -106,20 +106,19 @@ def add_preflight_problems(
     return _add_messages(plan, warnings, errors)
 
 
-def add_endangered_files(plan: RolloutPlan, nodes: Mapping[str, NodeChanges], replies: FileReplies) -> RolloutPlan:
-    """Return a copy of the plan that reports configuration files with a duplicate section.
+def add_endangered_files(plan: RolloutPlan, replies: FileReplies) -> RolloutPlan:
+    """Return a copy of the plan with an error for each configuration file that has a duplicate section.
 
-    Fuel tasks may delete options from a duplicate section when they write to the file. This is reported as an error if
-    the plan changes an option in the file, and as a warning otherwise.
+    Fuel tasks may delete options from a duplicate section when they write to the file, whichever key has changed.
     """
-    dangers: list[tuple[str, str]] = []
-    errors: list[tuple[str, str]] = []
-    for node_id, files in replies.items():
-        changed_types = {name for key in nodes[node_id].keys for name in key.option_types}
-        for resource_type, file in () if isinstance(files, NodeError) else files.items():
-            if message := describe_repeated_sections(file.own):
-                (errors if resource_type in changed_types else dangers).append((node_id, message))
-    return replace(_add_messages(plan, (), errors), interruptions=(*plan.interruptions, *group_by_line(dangers)))
+    errors = [
+        (node_id, message)
+        for node_id, files in replies.items()
+        if not isinstance(files, NodeError)
+        for file in files.values()
+        if (message := describe_repeated_sections(file.own))
+    ]
+    return _add_messages(plan, (), errors)
 
 
 def _add_messages(
