@@ -9,6 +9,7 @@ import io
 import tarfile
 import zlib
 from collections.abc import Iterator, Mapping
+from datetime import datetime
 from pathlib import Path
 from typing import IO, Annotated
 
@@ -70,7 +71,8 @@ def decode_manifest(content: bytes) -> BackupManifest:
     try:
         formats.BACKUP.check_version(msgspec.json.decode(content, type=_ManifestHeader).format)
         manifest = msgspec.json.decode(content, type=BackupManifest)
-    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
+        datetime.fromisoformat(manifest.created)
+    except msgspec.DecodeError, ValueError, RecursionError:
         raise StateError("the backup has an invalid manifest", hint=_BAD_BACKUP_HINT) from None
     # These strings are printed, so they must not contain terminal escape sequences.
     if not all(map(str.isprintable, (manifest.version, manifest.created, *manifest.external_databases.values()))):

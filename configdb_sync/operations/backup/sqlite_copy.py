@@ -55,6 +55,11 @@ def snapshot_databases(copy_paths_by_source: Mapping[Path, Path]) -> None:
                 copy_connection.execute("PRAGMA journal_mode=DELETE")
 
 
+def connect_read_only(path: Path) -> contextlib.closing[sqlite3.Connection]:
+    """Open a database that may be damaged. A writable connection would checkpoint the write-ahead log into it."""
+    return contextlib.closing(sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True, timeout=BUSY_SECONDS))
+
+
 def has_rows(path: Path, ignored_tables: Collection[str]) -> bool:
     """Return whether a database contains rows outside ``ignored_tables``.
 
@@ -62,10 +67,8 @@ def has_rows(path: Path, ignored_tables: Collection[str]) -> bool:
     """
     if not exists(path) or not path.stat().st_size:
         return False
-    # Open the database read-only. A writable connection would checkpoint the write-ahead log into a damaged file.
-    uri = f"{path.absolute().as_uri()}?mode=ro"
     try:
-        with contextlib.closing(sqlite3.connect(uri, uri=True, timeout=BUSY_SECONDS)) as connection:
+        with connect_read_only(path) as connection:
             tables = connection.execute(
                 "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
             )

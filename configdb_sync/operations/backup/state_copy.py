@@ -40,6 +40,7 @@ from configdb_sync.operations.backup.archive import (
     STATE_DATABASE_NAME,
     BackupManifest,
 )
+from configdb_sync.operations.backup.newer_tokens import keep_newer_tokens
 from configdb_sync.operations.backup.verification import CONFIGDB_DATABASE, STATE_DATABASE, verify_database
 
 _DATABASE_KINDS = {STATE_DATABASE_NAME: STATE_DATABASE, CONFIGDB_DATABASE_NAME: CONFIGDB_DATABASE}
@@ -188,6 +189,8 @@ def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: 
     services can keep running. If an existing database is unusable, it is first copied to a new subdirectory of the
     state directory. A database is unusable if it is damaged, needs a missing encryption key, or has a newer schema.
 
+    Tokens and keys that were replaced after the backup are kept.
+
     If a key file is set, the restored databases are encrypted. An interrupted restore can be repeated with ``replace``.
 
     Raises:
@@ -210,6 +213,10 @@ def restore_backup(path: Path, state_files: StateFiles, *, replace: bool, wait: 
             _prepare_databases(staged_paths, state_files)
             failpoints.hit("backup-verified")
             with _lock_all_environments(directory, wait, clock):
+                database = state_files.databases.get(STATE_DATABASE_NAME)
+                keep_newer_tokens(
+                    staged_paths, state_files.directory, database, datetime.fromisoformat(manifest.created)
+                )
                 return RestoreResult(manifest, _install_files(staged_paths, state_files, clock))
     except OSError as error:
         raise StateError(
@@ -292,7 +299,10 @@ def _install_files(staged_paths: Mapping[str, Path], files: StateFiles, clock: C
                 kept_directory = kept_directory or files.directory.create_kept_directory(clock.now())
                 database.copy_to(kept_directory)
                 failpoints.hit("database-kept")
-        for name in staged_paths.keys() - targets.keys():
+        # The masking key comes last. A repeated restore takes it as a sign that the other secrets are worth keeping.
+        for name in sorted(
+            staged_paths.keys() - targets.keys(), key=lambda name: name == files.directory.mask_key_file.name
+        ):
             staged_paths[name].replace(files.directory.path / name)
         sync_directory(files.directory.path)
         failpoints.hit("secrets-restored")

@@ -26,8 +26,9 @@ from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES, TableSet,
 from configdb_sync.infrastructure.store.damage import build_damage_error, detect_damage
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.encryption import EncryptedBytes, EncryptedText, is_keyed
-from configdb_sync.infrastructure.store.engine import BUSY_SECONDS, parse_database_url
+from configdb_sync.infrastructure.store.engine import parse_database_url
 from configdb_sync.infrastructure.store.sqlite_files import has_database
+from configdb_sync.operations.backup.sqlite_copy import connect_read_only
 
 _BATCH_ROWS = 100
 _MAX_KEY_LENGTH = 200
@@ -120,16 +121,9 @@ def verify_database(url: str, kind: DatabaseKind, *, needs_space: bool = False) 
 
 
 def _verify_pages(url: sa.URL, description: str) -> None:
-    """Run SQLite's integrity and foreign key checks.
-
-    The connection is read-only, because a writable connection would checkpoint the write-ahead log into a damaged file.
-    """
-    uri = f"{Path(url.database or '').absolute().as_uri()}?mode=ro"
+    """Run SQLite's integrity and foreign key checks."""
     try:
-        with (
-            detect_damage(url, description),
-            closing(sqlite3.connect(uri, uri=True, timeout=BUSY_SECONDS)) as connection,
-        ):
+        with detect_damage(url, description), connect_read_only(Path(url.database or "")) as connection:
             if connection.execute("PRAGMA integrity_check(1)").fetchall() != [("ok",)]:
                 raise build_damage_error(url, description, "it fails SQLite's integrity check")
             if connection.execute("SELECT 1 FROM pragma_foreign_key_check LIMIT 1").fetchall():

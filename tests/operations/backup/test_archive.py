@@ -105,8 +105,12 @@ INVALID_ARCHIVES: dict[str, list[tuple[tarfile.TarInfo, bytes]]] = {
         build_file_member("manifest.json", build_manifest(parts={"mask.key": {"size": -1, "sha256": "0" * 64}})),
         build_file_member("mask.key"),
     ],
+    "an invalid time": [
+        build_file_member("manifest.json", build_manifest(created="now")),
+        build_file_member("mask.key"),
+    ],
     "an escape sequence": [
-        build_file_member("manifest.json", build_manifest(created="\x1b[2J")),
+        build_file_member("manifest.json", build_manifest(version="\x1b[2J")),
         build_file_member("mask.key"),
     ],
 }

@@ -215,7 +215,7 @@ def test_backup_in_clear_text_replaces_a_state_whose_key_is_lost(install: Instal
 @pytest.mark.parametrize("name", ["configdb.sqlite bits flipped", "configdb-sync.sqlite empty"])
 def test_backup_that_contains_a_damaged_database_restores_nothing(install: Install, name: str, tmp_path: Path) -> None:
     source = apply_damage(install, name).state / DAMAGES[name].file
-    manifest = BackupManifest("0.1.0", "now", {source.name: archive.describe_file(source)}, {})
+    manifest = BackupManifest("0.1.0", "2026-11-30T00:00:00+00:00", {source.name: archive.describe_file(source)}, {})
     archive.write(tmp_path / "bad.tgz", manifest, {source.name: source})
     installation = install()
     before = snapshot_contents(installation.state)
