@@ -12,6 +12,7 @@ import pytest
 
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.hiera.documents import HieraReader
+from configdb_sync.core.overrides.model.tenant_secrets import SecretScan
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.infrastructure.web.access import Caller
 from tests.isolation.callers import KnownCallers, build_caller
@@ -67,15 +68,15 @@ def test_every_secret_name_is_masked_whatever_its_value() -> None:
     ],
 )
 def test_tenant_gets_everything_but_the_secrets(cli: CommandLine, tmp_path: Path, pattern: str) -> None:
-    # Not all of the files belong to a node, so each is served as Fuel's `nodes.yaml`. A link is stored as one line.
+    # Not all of the files belong to a node, so each is served as Fuel's `astute.yaml`. A link is stored as one line.
     texts = {path.read_text() for path in require_data().glob(pattern) if path.name != "hiera.yaml"}
     create_node_tree(tmp_path / "nodes", "2", 1)
     assert cli("sync", "--env", 1, "--from", tmp_path / "nodes", "--tenant", "blue").code == 0
 
-    url = "/v1.0/blue/environments/1/resources/nodes?level=nodes=2"
+    url = "/v1.0/blue/environments/1/resources/astute?level=nodes=2"
     secrets, visible_values = set(), set()
     with open_services(cli.state, CALLERS) as services, services.session.open_client() as client:
-        definition = OverrideStorage.open(client, 1).definitions["nodes"]
+        definition = OverrideStorage.open(client, 1).definitions["astute"]
         for text in sorted(text for text in texts if "\n" in text):
             client.put_values(1, (("nodes", "2"),), definition, HieraReader().read(text.encode()).values)
             plain, masked = (
@@ -92,3 +93,19 @@ def test_tenant_gets_everything_but_the_secrets(cli: CommandLine, tmp_path: Path
             visible_values |= set(map(str, masked.values()))
     assert secrets
     assert [(secret, text) for secret in secrets - ORDINARY_WORDS for text in visible_values if secret in text] == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cloud", ["recorded/ocata", "clusters/env-37"])
+def test_fuel_accounts_for_everything_in_its_globals(cloud: str) -> None:
+    """Only these clouds have ``globals.yaml`` together with the base files that it was computed from."""
+    scan, documents = SecretScan(), []
+    for path in sorted((require_data() / cloud).glob("node-*/etc/**/*.yaml")):
+        if path.stem in {"astute", "cluster", "node", "globals"} and "\n" in path.read_text():
+            documents.append((path.stem, HieraReader().read(path.read_bytes()).values))
+            scan.add(*documents[-1], is_from_node=True)
+    secrets, masker = scan.finish(), Masker(b"key").with_secrets_in(document for _, document in documents)
+    computed = [document for name, document in documents if name == "globals"]
+    assert computed
+    for document in computed:
+        assert secrets.extend_masker(masker, "globals", document).mask((), document) == masker.mask((), document)

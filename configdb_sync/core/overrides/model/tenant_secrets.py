@@ -44,7 +44,7 @@ _FUEL_INTERFACE_FIELDS = frozenset({"bus_info", "dpdk_driver", "driver"})
 """The text fields that Nailgun itself puts in an interface's ``vendor_specific`` mapping."""
 _ADDRESS_OR_SMALL_NUMBER = re.compile(r"(?:\d{1,3}(?:\.\d{1,3}){3}(?:[:/]\d{1,5})?(?:, ?|$))+|-?\d{1,5}(?:\.\d{1,5})?")
 _FUEL_CONSTANT = re.compile(
-    r"""True | False | None | undef | <SERVICE\ DEFAULT> | /? | 100000 | 131072 | 604800 | 1048576000
+    r"""True | False | None | :undef | <SERVICE\ DEFAULT> | /? | 100000 | 131072 | 604800 | 1048576000
     | DEBUG | INFO | WARN | LOG_LOCAL\d | (primary-)?(controller|database|keystone|mongo|neutron|rabbitmq)
     | admin | Default | nova | v3 | https? | rabbit | messaging- | messagingv2 | galera | external | ha_compact
     | ceph | file | iscsi | vmdk | vmware | xfs | (BDD|LVM|RBD)-backend | themes/vendor | override | lnx
