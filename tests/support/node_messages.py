@@ -10,20 +10,7 @@ from configdb_sync.fuel.mcollective.envelope import (
     build_envelope,
     parse_reply,
 )
-from configdb_sync.fuel.mcollective.marshal import (
-    MarshalError,
-    RpcValue,
-    RubyValue,
-    String,
-    Symbol,
-    dumps,
-    loads,
-    to_dict,
-    to_text,
-    unwrap_strings,
-)
-
-_MAX_NAME_BYTES = 200
+from configdb_sync.fuel.mcollective.marshal import MarshalError, RubyValue, Symbol, dumps, loads
 
 
 @dataclass(frozen=True)
@@ -32,7 +19,7 @@ class RpcRequest:
 
     agent: str
     action: RubyValue
-    data: Mapping[str, RpcValue] = field(repr=False)
+    data: Mapping[str, RubyValue] = field(repr=False)
     process_results: bool = True
 
 
@@ -47,33 +34,30 @@ class RequestEnvelope(Envelope):
 
 def parse_request(raw: bytes, signer: Signer) -> RequestEnvelope:
     """Verify and parse a request, which is signed like a reply. Raises the same errors as ``parse_reply``."""
-    shared_fields, fields = vars(parse_reply(raw, signer)), to_dict(loads(raw))
-    try:
-        # Fact filters, which are Hashes, are skipped.
-        filters = {
-            filter_type: [to_text(condition) for condition in conditions if isinstance(condition, String)]
-            for filter_type, conditions in to_dict(fields.get("filter", {})).items()
-        }
-        agent = to_text(fields.get("agent"), _MAX_NAME_BYTES)
-    except MarshalError as error:
-        raise UnreadableMessageError(f"unreadable request: {error.message}") from None
-    return RequestEnvelope(**shared_fields, agent=agent, ttl=fields.get("ttl", 0), filters=filters)
+    shared_fields, fields = vars(parse_reply(raw, signer)), loads(raw)
+    if "agent" not in fields:
+        raise UnreadableMessageError("unreadable request: the agent is missing")
+    # Fact filters, which are Hashes, are skipped.
+    filters = {
+        filter_type: [condition.decode() for condition in conditions if isinstance(condition, bytes)]
+        for filter_type, conditions in fields.get("filter", {}).items()
+    }
+    return RequestEnvelope(**shared_fields, agent=fields["agent"].decode(), ttl=fields.get("ttl", 0), filters=filters)
 
 
 def parse_rpc_request(body: bytes) -> RpcRequest:
     """Return the RPC request in a body. Raises ``UnreadableMessageError``."""
     try:
-        fields = to_dict(loads(body))
-        data = {name: unwrap_strings(value) for name, value in to_dict(fields.get("data")).items()}
-        action = fields.get("action")
+        fields = loads(body)
+        data, action = fields["data"], fields.get("action")
         return RpcRequest(
-            to_text(fields.get("agent"), _MAX_NAME_BYTES),
-            action.content.decode("utf-8", "replace") if isinstance(action, String) else action,
+            fields["agent"].decode(),
+            action.decode("utf-8", "replace") if isinstance(action, bytes) else action,
             data,
             data.pop("process_results", True) is not False,
         )
-    except MarshalError as error:
-        raise UnreadableMessageError(f"unreadable request: body of {len(body)} bytes: {error.message}") from None
+    except (MarshalError, KeyError, TypeError) as error:
+        raise UnreadableMessageError(f"unreadable request: body of {len(body)} bytes: {error}") from None
 
 
 def build_reply(signer: Signer, *, body: bytes, agent: str, request_id: str, now: int) -> bytes:
@@ -84,7 +68,7 @@ def build_reply(signer: Signer, *, body: bytes, agent: str, request_id: str, now
     )
 
 
-def build_rpc_reply(code: int, message: str, data: Mapping[str, RpcValue]) -> bytes:
+def build_rpc_reply(code: int, message: str, data: Mapping[str, RubyValue]) -> bytes:
     """Return the body of an RPC reply."""
     outputs = {Symbol(name): value for name, value in data.items()}
     return dumps({Symbol("statuscode"): code, Symbol("statusmsg"): message, Symbol("data"): outputs})

@@ -15,7 +15,7 @@ from configdb_sync.fuel.mcollective import envelope
 from configdb_sync.fuel.mcollective.broker import BrokerBlockedError, BrokerConnection, BrokerPool, check_broker
 from configdb_sync.fuel.mcollective.bus_settings import BusSettings
 from configdb_sync.fuel.mcollective.envelope import Envelope, ForgedMessageError, UnreadableMessageError
-from configdb_sync.fuel.mcollective.marshal import MarshalError, RpcValue
+from configdb_sync.fuel.mcollective.marshal import MarshalError, RubyValue
 from configdb_sync.fuel.mcollective.outcomes import NoReply, Outcome, Rpc
 from configdb_sync.fuel.mcollective.transport import BrokerLostError, Message
 
@@ -61,7 +61,7 @@ class BusRpc(Rpc):
         self,
         agent: str,
         action: str,
-        requests: Mapping[str, Mapping[str, RpcValue]],
+        requests: Mapping[str, Mapping[str, RubyValue]],
         *,
         timeout: float,
     ) -> Iterator[Outcome]:
@@ -224,7 +224,7 @@ class BusRpc(Rpc):
     def _send_ping(self, connection: BrokerConnection, request_id: str, identities: Sequence[str] = ()) -> None:
         target = self._settings.route_to_all(_DISCOVERY_AGENT, connection.reply_queue)
         connection.send(
-            target, self._build_signed_message(envelope.build_ping(), _DISCOVERY_AGENT, request_id, identities)
+            target, self._build_signed_message(envelope.PING_BODY, _DISCOVERY_AGENT, request_id, identities)
         )
 
     def _build_signed_message(self, body: bytes, agent: str, request_id: str, identities: Sequence[str] = ()) -> bytes:

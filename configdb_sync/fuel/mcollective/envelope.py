@@ -12,24 +12,13 @@ import hmac
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Annotated
 
+import msgspec
+
+from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.errors import ConfigDBSyncError
-from configdb_sync.fuel.mcollective.marshal import (
-    US_ASCII,
-    UTF_8,
-    MarshalError,
-    MarshalLimits,
-    RpcValue,
-    RubyValue,
-    String,
-    Symbol,
-    describe_type,
-    dumps,
-    loads,
-    to_dict,
-    to_text,
-    unwrap_strings,
-)
+from configdb_sync.fuel.mcollective.marshal import MarshalError, MarshalLimits, RubyValue, Symbol, dumps, loads
 from configdb_sync.fuel.mcollective.outcomes import UNREADABLE_REPLY_CODE, ErrorReply, Reply
 
 IDENTITY_PATTERN = re.compile(r"[\w.-]{1,200}", flags=re.ASCII)
@@ -37,10 +26,10 @@ CALLER_PATTERN = re.compile(r"\w+=[\w.-]+", flags=re.ASCII)
 FUEL_TTL_SECONDS = 4294957
 """The maximum age of a request. This is Fuel's value, which is effectively unlimited."""
 
-PING, PONG = String(b"ping", UTF_8), String(b"pong", UTF_8)
+PING_BODY = dumps("ping")
+"""The body of a discovery request."""
 
 _ENVELOPE_LIMITS = MarshalLimits(depth=8, values=2000)
-_MAX_NAME_BYTES = 200
 _BASE64_OPTION = "plugin.rabbitmq.base64"
 _BASE64_MARSHAL_PREFIX = b"BAh"
 
@@ -86,6 +75,20 @@ class Envelope:
     sent_at: int = 0
 
 
+class _EnvelopeFields(msgspec.Struct):
+    body: bytes
+    hash: bytes
+    senderid: bytes
+    requestid: Annotated[bytes, msgspec.Meta(max_length=200)]
+    msgtime: int | None = None
+
+
+class _ReplyFields(msgspec.Struct):
+    statuscode: int
+    statusmsg: RubyValue = None
+    data: dict[str, RubyValue] = {}
+
+
 def build_request(
     signer: Signer, *, body: bytes, agent: str, request_id: str, now: int, identities: Sequence[str] = ()
 ) -> bytes:
@@ -113,26 +116,18 @@ def parse_reply(raw: bytes, signer: Signer) -> Envelope:
     Raises ``ForgedMessageError`` for a wrong signature and ``UnreadableMessageError`` for a malformed message.
     """
     try:
-        fields = to_dict(loads(raw, _ENVELOPE_LIMITS))
-        body, digest = fields.get("body"), fields.get("hash")
-        if not isinstance(body, String) or not isinstance(digest, String):
-            raise MarshalError("body or hash is missing")
+        fields = _load_fields(raw, _EnvelopeFields, _ENVELOPE_LIMITS)
     except MarshalError as error:
         raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
-    if not hmac.compare_digest(signer.sign(body.content), digest.content):
+    if not hmac.compare_digest(signer.sign(fields.body), fields.hash):
         raise ForgedMessageError(f"a message of {len(raw)} bytes was not signed with our pre-shared key")
-    try:
-        return Envelope(
-            sender=_parse_identity(fields.get("senderid")),
-            request_id=to_text(fields.get("requestid"), _MAX_NAME_BYTES),
-            body=body.content,
-            sent_at=_parse_seconds(fields.get("msgtime")),
-        )
-    except MarshalError as error:
-        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: {error.message}") from None
+    sender = fields.senderid.decode("latin-1")
+    if not IDENTITY_PATTERN.fullmatch(sender):
+        raise UnreadableMessageError(f"unreadable message of {len(raw)} bytes: the sender is not a valid identity")
+    return Envelope(sender, fields.requestid.decode("latin-1"), fields.body, fields.msgtime or 0)
 
 
-def build_rpc_request(agent: str, action: str, caller: str, data: Mapping[str, RpcValue]) -> bytes:
+def build_rpc_request(agent: str, action: str, caller: str, data: Mapping[str, RubyValue]) -> bytes:
     """Return the body of an RPC request. Raises ``MarshalError`` for data that cannot be sent."""
     inputs = {Symbol(name): value for name, value in data.items()}
     inputs[Symbol("process_results")] = True
@@ -142,28 +137,20 @@ def build_rpc_request(agent: str, action: str, caller: str, data: Mapping[str, R
 def parse_rpc_reply(reply: Envelope) -> Reply | ErrorReply:
     """Return the outcome that a reply reports. An unreadable body gives an ``ErrorReply``."""
     try:
-        fields = to_dict(loads(reply.body))
-        code = fields.get("statuscode")
-        if isinstance(code, bool) or not isinstance(code, int):
-            raise MarshalError(f"the status code is {describe_type(code)}, not an Integer")
-        status_message = fields.get("statusmsg")
-        text = sanitize_line(status_message.content) if isinstance(status_message, String) else ""
-        data = {name: unwrap_strings(value) for name, value in to_dict(fields.get("data", {})).items()}
+        fields = _load_fields(reply.body, _ReplyFields, MarshalLimits())
     except MarshalError as error:
         text = f"unreadable reply: body of {len(reply.body)} bytes: {error.message}"
         return ErrorReply(reply.sender, UNREADABLE_REPLY_CODE, text)
-    return Reply(reply.sender, data, reply.sent_at) if code == 0 else ErrorReply(reply.sender, code, text)
-
-
-def build_ping() -> bytes:
-    """Return the body of a discovery request."""
-    return dumps(PING)
+    if fields.statuscode == 0:
+        return Reply(reply.sender, fields.data, reply.sent_at)
+    text = sanitize_line(fields.statusmsg) if isinstance(fields.statusmsg, bytes) else ""
+    return ErrorReply(reply.sender, fields.statuscode, text)
 
 
 def is_pong(body: bytes) -> bool:
     """Return whether ``body`` is the reply to a ping."""
     try:
-        return bool(unwrap_strings(loads(body, _ENVELOPE_LIMITS)) == PONG.content)
+        return bool(loads(body, _ENVELOPE_LIMITS) == b"pong")
     except MarshalError:
         return False
 
@@ -201,20 +188,13 @@ def sanitize_line(content: bytes | str, max_length: int = 300) -> str:
 def build_envelope(signer: Signer, fields: Mapping[str, RubyValue]) -> bytes:
     """Return a marshaled message that consists of ``fields`` and a signature of the ``body`` field."""
     message = {Symbol(name): value for name, value in fields.items()}
-    message[Symbol("hash")] = String(signer.sign(fields["body"]), US_ASCII)
+    message[Symbol("hash")] = signer.sign(fields["body"]).decode("ascii")
     return dumps(message)
 
 
-def _parse_identity(value: RubyValue) -> str:
-    name = to_text(value, _MAX_NAME_BYTES)
-    if not IDENTITY_PATTERN.fullmatch(name):
-        raise MarshalError("the sender is not a valid identity")
-    return name
-
-
-def _parse_seconds(value: RubyValue) -> int:
-    if value is None:
-        return 0
-    if isinstance(value, bool) or not isinstance(value, int):
-        raise MarshalError(f"expected an Integer number of seconds, got {describe_type(value)}")
-    return value
+def _load_fields[T](raw: bytes, schema: type[T], limits: MarshalLimits) -> T:
+    """Parse a marshaled Hash, and check the types of its fields. Raises ``MarshalError``."""
+    try:
+        return msgspec.convert(loads(raw, limits), schema)
+    except msgspec.ValidationError as error:
+        raise MarshalError(describe_validation_error(error)) from None

@@ -1,7 +1,7 @@
 """The subset of Ruby's Marshal format 4.8 that MCollective messages use.
 
-``nil``, booleans, Integer, Array and Hash map to None, bool, int, list and dict. A String keeps its raw bytes and the
-name of its encoding; decoding is left to the caller.
+``nil``, booleans, Integer, Array and Hash map to None, bool, int, list and dict. A String is read as bytes, whatever
+its encoding, because a command's output need not be text. A Hash key that is a String or a Symbol is read as str.
 
 Parsing is strict and safe for untrusted input. Unsupported types, missing bytes and trailing bytes raise
 ``MarshalError``. The limits on depth, length and number of values are checked before anything is allocated.
@@ -18,36 +18,14 @@ from typing import Any
 from configdb_sync.errors import ConfigDBSyncError
 
 type RubyValue = Any
-"""None, bool, int, String, Symbol, a list of these, or a dict with String, Symbol or int keys.
+"""None, bool, int, bytes, Symbol, or a list or dict of these.
 
-``dumps`` also accepts str (a UTF-8 String), bytes (a binary String) and tuples.
+``dumps`` also accepts tuples. It writes str as a UTF-8 String, and bytes as a binary String.
 """
-
-type RpcValue = Any
-"""An action's input or output: None, bool, int, bytes, Symbol, or a list or dict of these. Inputs may also be str."""
-
-UTF_8 = "UTF-8"
-US_ASCII = "US-ASCII"
-
-_TYPE_NAMES: Mapping[type, str] = {
-    type(None): "nil",
-    bool: "a boolean",
-    int: "an Integer",
-    list: "an Array",
-    dict: "a Hash",
-}
 
 
 class MarshalError(ConfigDBSyncError):
     """The data is outside the supported subset of Marshal, or a value cannot be serialized."""
-
-
-@dataclass(frozen=True)
-class String:
-    """A Ruby String: its bytes, and the name of its encoding (None for binary)."""
-
-    content: bytes
-    encoding: str | None = None
 
 
 @dataclass(frozen=True)
@@ -57,46 +35,7 @@ class Symbol:
     name: str
 
 
-def unwrap_strings(value: RubyValue) -> RpcValue:
-    """Return ``value`` with every String replaced by its bytes, recursively."""
-    if isinstance(value, String):
-        return value.content
-    if isinstance(value, list):
-        return [unwrap_strings(element) for element in value]
-    if isinstance(value, dict):
-        return {unwrap_strings(key): unwrap_strings(element) for key, element in value.items()}
-    return value
-
-
-def to_dict(value: RubyValue) -> dict[str, RubyValue]:
-    """Convert a Hash with Symbol or String keys to a dict with str keys. Raises ``MarshalError``."""
-    if not isinstance(value, dict):
-        raise MarshalError(f"expected a Hash, got {describe_type(value)}")
-    fields: dict[str, RubyValue] = {}
-    for key, field_value in value.items():
-        name = key.name if isinstance(key, Symbol) else to_text(key)
-        if name in fields:
-            raise MarshalError("a Hash has a duplicate key")
-        fields[name] = field_value
-    return fields
-
-
-def to_text(value: RubyValue, max_bytes: int = 4096) -> str:
-    """Decode a String as UTF-8, escaping invalid bytes. Raises ``MarshalError`` for other types and long Strings."""
-    if not isinstance(value, String):
-        raise MarshalError(f"expected a String, got {describe_type(value)}")
-    if len(value.content) > max_bytes:
-        raise MarshalError(f"a String of {len(value.content)} bytes exceeds the limit of {max_bytes}")
-    return value.content.decode("utf-8", errors="backslashreplace")
-
-
-def describe_type(value: RubyValue) -> str:
-    """Return the Ruby name of a value's type, for use in error messages."""
-    return _TYPE_NAMES.get(type(value), f"a {type(value).__name__}")
-
-
 VERSION = b"\x04\x08"
-_MAX_INSTANCE_VARIABLES = 1
 _MAX_INTEGER_BYTES = 1024
 _SINGLETONS = {"0": None, "T": True, "F": False}
 
@@ -141,7 +80,7 @@ class _MarshalReader:
         self._limits = limits
         self._value_count = 0
         self._objects: list[_LinkedObject] = []
-        self._symbols: list[Symbol | None] = []
+        self._symbols: list[Symbol] = []
 
     @property
     def remaining_bytes(self) -> int:
@@ -166,7 +105,8 @@ class _MarshalReader:
             case "@":
                 value = self._read_object_link()
             case '"' | "l" | "[" | "{":
-                linked_object = self._register_object()
+                linked_object = _LinkedObject()
+                self._objects.append(linked_object)
                 initial_count = self._value_count
                 value = linked_object.value = self._read_object(type_code, depth)
                 linked_object.value_count = 1 + self._value_count - initial_count
@@ -176,87 +116,52 @@ class _MarshalReader:
 
     def _read_object(self, type_code: str, depth: int) -> RubyValue:
         if type_code == '"':
-            return String(self._read_byte_string())
+            return self._read_byte_string()
         if type_code == "l":
             return self._read_bignum()
         if type_code == "[":
             return [self.read_value(depth + 1) for _ in range(self._read_entry_count(min_entry_bytes=1))]
         return self._read_hash(depth)
 
-    def _read_hash(self, depth: int) -> RubyValue:
-        mapping: dict[RubyValue, RubyValue] = {}
-        seen_keys: set[object] = set()
+    def _read_hash(self, depth: int) -> dict[str | int, RubyValue]:
+        mapping = {}
         for _ in range(self._read_entry_count(min_entry_bytes=2)):
             key = self.read_value(depth + 1)
-            if isinstance(key, bool) or not isinstance(key, (String, Symbol, int)):
-                raise MarshalError(f"{describe_type(key)} is not supported as a Hash key")
-            # Ruby treats Strings with the same characters as the same key, regardless of encoding.
-            normalized_key = key.content if isinstance(key, String) else key
-            if normalized_key in seen_keys:
+            if isinstance(key, Symbol):
+                key = key.name
+            elif isinstance(key, bytes):
+                key = key.decode("utf-8", "backslashreplace")
+            elif type(key) is not int:
+                raise MarshalError("a Hash key is not a String, a Symbol or an Integer")
+            if key in mapping:
                 raise MarshalError("a Hash has a duplicate key")
-            seen_keys.add(normalized_key)
             mapping[key] = self.read_value(depth + 1)
         return mapping
 
     def _read_value_with_encoding(self, depth: int) -> RubyValue:
-        """Read a String or Symbol that is followed by its encoding."""
-        type_code = chr(self._read_byte())
-        if type_code == ":":
-            return self._read_symbol(encoded=True, depth=depth)
-        if type_code != '"':
-            raise MarshalError(
-                f"instance variables are not supported on type 0x{ord(type_code):02x} at byte {self._offset - 1}"
-            )
-        linked_object = self._register_object()
+        """Read a String or Symbol, and skip its encoding, which follows as its only instance variable."""
+        if not self._raw.startswith((b'"', b":"), self._offset):
+            raise MarshalError(f"the value at byte {self._offset} has instance variables, which are not supported")
+        value = self.read_value(depth)
+        # Ruby writes E=true for UTF-8, E=false for US-ASCII, and encoding=NAME for all others.
+        if self._read_long() != 1 or self.read_value(depth + 1) not in (Symbol("E"), Symbol("encoding")):
+            raise MarshalError("a String has an instance variable other than its encoding")
+        self.read_value(depth + 1)
+        return value
+
+    def _read_symbol(self) -> Symbol:
         content = self._read_byte_string()
-        linked_object.value = String(content, self._read_encoding(depth))
-        linked_object.value_count = 1
-        return linked_object.value
-
-    def _read_encoding(self, depth: int) -> str | None:
-        """Read a String's instance variables, and return the name of its encoding or None for binary.
-
-        Ruby writes ``E=true`` for UTF-8, ``E=false`` for US-ASCII, and ``encoding=NAME`` for all others.
-        """
-        variable_count = self._read_long()
-        if not 0 <= variable_count <= _MAX_INSTANCE_VARIABLES:
-            raise MarshalError(f"a String has {variable_count} instance variables; expected only its encoding")
-        if not variable_count:
-            return None
-        variable_name = self.read_value(depth + 1)
-        if not isinstance(variable_name, Symbol):
-            raise MarshalError(
-                f"expected a Symbol as the name of an instance variable, got {describe_type(variable_name)}"
-            )
-        value = unwrap_strings(self.read_value(depth + 1))
-        if variable_name.name == "E" and isinstance(value, bool):
-            return UTF_8 if value else US_ASCII
-        if variable_name.name == "encoding" and isinstance(value, bytes) and value.isascii() and 0 < len(value) <= 40:
-            return value.decode("ascii")
-        raise MarshalError("a String has an instance variable other than its encoding")
-
-    def _read_symbol(self, *, encoded: bool = False, depth: int = 0) -> Symbol:
-        index = len(self._symbols)
-        self._symbols.append(None)
-        content = self._read_byte_string()
-        encoding = self._read_encoding(depth) if encoded else None
-        if encoding not in {None, UTF_8, US_ASCII}:
-            raise MarshalError("a Symbol has an encoding other than UTF-8")
         try:
-            symbol = Symbol(content.decode("utf-8" if encoding == UTF_8 else "ascii"))
+            self._symbols.append(Symbol(content.decode("utf-8")))
         except UnicodeDecodeError:
-            raise MarshalError(f"a Symbol of {len(content)} bytes is not valid text") from None
-        self._symbols[index] = symbol
-        return symbol
+            raise MarshalError(f"a Symbol of {len(content)} bytes is not valid UTF-8") from None
+        return self._symbols[-1]
 
     def _read_symbol_link(self) -> Symbol:
         index = self._read_long()
         if not 0 <= index < len(self._symbols):
             raise MarshalError(f"a link refers to symbol {index}, but there are only {len(self._symbols)}")
-        symbol = self._symbols[index]
-        if symbol is None:
-            raise MarshalError("a Symbol refers to itself")
-        return symbol
+        return self._symbols[index]
 
     def _read_object_link(self) -> RubyValue:
         index = self._read_long()
@@ -267,12 +172,6 @@ class _MarshalReader:
             raise MarshalError("an object contains itself")
         self._add_to_value_count(linked_object.value_count)
         return linked_object.value
-
-    def _register_object(self) -> _LinkedObject:
-        """Append and return an empty placeholder in the table of objects that links can refer to."""
-        linked_object = _LinkedObject()
-        self._objects.append(linked_object)
-        return linked_object
 
     def _add_to_value_count(self, count: int) -> None:
         self._value_count += count
@@ -349,11 +248,9 @@ def _encode_value(value: RubyValue, symbols: dict[str, int], depth: int) -> byte
         case int():
             encoded = _encode_integer(value)
         case str():
-            encoded = _encode_text(b'"', _encode_utf8(value), UTF_8, symbols)
+            encoded = _add_encoding(b'"' + _prepend_length(_encode_utf8(value)), symbols)
         case bytes():
-            encoded = _encode_text(b'"', value, None, symbols)
-        case String():
-            encoded = _encode_text(b'"', value.content, value.encoding, symbols)
+            encoded = b'"' + _prepend_length(value)
         case Symbol():
             encoded = _encode_symbol(value.name, symbols)
         case list() | tuple():
@@ -369,7 +266,7 @@ def _encode_value(value: RubyValue, symbols: dict[str, int], depth: int) -> byte
 def _encode_hash(mapping: Mapping[RubyValue, RubyValue], symbols: dict[str, int], depth: int) -> bytes:
     entries = []
     for key, element in mapping.items():
-        if isinstance(key, bool) or not isinstance(key, (str, bytes, String, Symbol, int)):
+        if isinstance(key, bool) or not isinstance(key, (str, bytes, Symbol, int)):
             raise MarshalError(f"cannot serialize a Hash key of type {type(key).__name__}")
         entries += [_encode_value(key, symbols, depth + 1), _encode_value(element, symbols, depth + 1)]
     return b"{" + _encode_long(len(mapping)) + b"".join(entries)
@@ -386,19 +283,17 @@ def _encode_symbol(name: str, symbols: dict[str, int]) -> bytes:
     if name in symbols:
         return b";" + _encode_long(symbols[name])
     symbols[name] = len(symbols)
-    return _encode_text(b":", _encode_utf8(name), None if name.isascii() else UTF_8, symbols)
+    encoded = b":" + _prepend_length(_encode_utf8(name))
+    return encoded if name.isascii() else _add_encoding(encoded, symbols)
 
 
-def _encode_text(type_code: bytes, content: bytes, encoding: str | None, symbols: dict[str, int]) -> bytes:
-    """Encode a String or a Symbol. Its encoding, if it has one, follows as its only instance variable."""
-    text = type_code + _prepend_length(content)
-    if encoding is None:
-        return text
-    if encoding in {UTF_8, US_ASCII}:
-        variable = _encode_symbol("E", symbols) + (b"T" if encoding == UTF_8 else b"F")
-    else:
-        variable = _encode_symbol("encoding", symbols) + b'"' + _prepend_length(_encode_utf8(encoding))
-    return b"I" + text + _encode_long(1) + variable
+def _add_encoding(encoded: bytes, symbols: dict[str, int]) -> bytes:
+    """Mark a String or a Symbol as UTF-8, by giving it the instance variable ``E=true``."""
+    return b"I" + encoded + _encode_long(1) + _encode_symbol("E", symbols) + b"T"
+
+
+def _prepend_length(content: bytes) -> bytes:
+    return _encode_long(len(content)) + content
 
 
 def _encode_utf8(text: str) -> bytes:
@@ -406,10 +301,6 @@ def _encode_utf8(text: str) -> bytes:
         return text.encode("utf-8")
     except UnicodeEncodeError:
         raise MarshalError("cannot serialize text with a lone surrogate; pass bytes instead") from None
-
-
-def _prepend_length(content: bytes) -> bytes:
-    return _encode_long(len(content)) + content
 
 
 def _encode_long(value: int) -> bytes:

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from configdb_sync.fuel.mcollective.marshal import RpcValue
+from configdb_sync.fuel.mcollective.marshal import RubyValue
 
 UNREADABLE_REPLY_CODE = -1
 """The code of an ``ErrorReply`` for a correctly signed reply whose body could not be parsed."""
@@ -19,7 +19,7 @@ class Reply:
     """
 
     identity: str
-    data: Mapping[str, RpcValue] = field(repr=False)
+    data: Mapping[str, RubyValue] = field(repr=False)
     sent_at: int = field(default=0, compare=False)
 
 
@@ -54,7 +54,7 @@ class Rpc(Protocol):
         self,
         agent: str,
         action: str,
-        requests: Mapping[str, Mapping[str, RpcValue]],
+        requests: Mapping[str, Mapping[str, RubyValue]],
         *,
         timeout: float,
     ) -> Iterator[Outcome]:
@@ -70,7 +70,7 @@ class Rpc(Protocol):
         self,
         agent: str,
         action: str,
-        data: Mapping[str, RpcValue],
+        data: Mapping[str, RubyValue],
         identities: Sequence[str],
         *,
         timeout: float,

@@ -1,12 +1,13 @@
 """Runs Ruby's own Marshal in a long-lived process, as a reference for our codec."""
 
 import contextlib
+import re
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from configdb_sync.fuel.mcollective.marshal import RubyValue, String, Symbol
+from configdb_sync.fuel.mcollective.marshal import RubyValue, Symbol
 
 
 @dataclass(frozen=True)
@@ -50,8 +51,6 @@ def to_oracle_notation(value: RubyValue) -> str:
             return f"sUTF-8:{value.encode().hex()}"
         case bytes():
             return f"s:{value.hex()}"
-        case String():
-            return f"s{value.encoding or ''}:{value.content.hex()}"
         case Symbol():
             return f"y{value.name.encode().hex()}"
         case list():
@@ -60,6 +59,15 @@ def to_oracle_notation(value: RubyValue) -> str:
             pairs = (f"{to_oracle_notation(key)}>{to_oracle_notation(element)}" for key, element in value.items())
             return f"{{{','.join(pairs)}}}"
     raise AssertionError(type(value))
+
+
+def drop_encodings(description: str) -> str:
+    """Remove from a description what ``loads`` discards: the encodings, and whether a key is a String or a Symbol."""
+
+    def describe_key(match: re.Match[str]) -> str:
+        return f"s:{bytes.fromhex(match[1]).decode('utf-8', 'backslashreplace').encode().hex()}>"
+
+    return re.sub(r"(?:s:|y)([0-9a-f]*)>", describe_key, re.sub(r"s[\w-]+:", "s:", description))
 
 
 @contextlib.contextmanager

@@ -2,19 +2,14 @@
 
 from hypothesis import strategies as st
 
-from configdb_sync.fuel.mcollective.marshal import RubyValue, String, Symbol
+from configdb_sync.fuel.mcollective.marshal import RubyValue, Symbol
 
 symbols = st.one_of(st.sampled_from(["cmd", "stdout", "é", "日本", "E", "encoding", ""]), st.text(max_size=8)).map(
     Symbol
 )
-_ENCODINGS = (None, None, "UTF-8", "UTF-8", "US-ASCII", "ISO-8859-1")
 
 
-@st.composite
-def strings(draw: st.DrawFn) -> String:
-    if draw(st.booleans()):
-        return String(draw(st.text(max_size=12)).encode(), "UTF-8")
-    return String(draw(st.binary(max_size=12)), draw(st.sampled_from(_ENCODINGS)))
+strings = st.one_of(st.text(max_size=12), st.binary(max_size=12))
 
 
 @st.composite
@@ -35,7 +30,7 @@ def values(draw: st.DrawFn, depth: int = 4) -> RubyValue:
     if kind == "integer":
         return draw(integers())
     if kind == "string":
-        return draw(strings())
+        return draw(strings)
     if kind == "symbol":
         return draw(symbols)
     count = draw(st.integers(0, 4))
@@ -43,10 +38,17 @@ def values(draw: st.DrawFn, depth: int = 4) -> RubyValue:
         return [draw(values(depth - 1)) for _ in range(count)]
     pairs_by_key: dict[object, tuple[RubyValue, RubyValue]] = {}
     for _ in range(count):
-        key = draw(st.one_of(symbols, strings(), integers()))
-        # Ruby treats Strings with the same characters as the same key.
-        pairs_by_key[key.content if isinstance(key, String) else key] = (key, draw(values(depth - 1)))
+        key = draw(st.one_of(symbols, strings, integers()))
+        # The parser rejects a Hash that has a String and a Symbol with the same name.
+        pairs_by_key[to_parsed_key(key)] = (key, draw(values(depth - 1)))
     return dict(pairs_by_key.values())
+
+
+def to_parsed_key(key: RubyValue) -> str | int:
+    """Return a Hash key as ``loads`` returns it."""
+    if isinstance(key, bytes):
+        return key.decode("utf-8", "backslashreplace")
+    return key.name if isinstance(key, Symbol) else key
 
 
 mutations = st.lists(

@@ -8,9 +8,9 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from configdb_sync.fuel.mcollective.marshal import MarshalError, MarshalLimits, RubyValue, String, Symbol, dumps, loads
+from configdb_sync.fuel.mcollective.marshal import MarshalError, MarshalLimits, RubyValue, Symbol, dumps, loads
 from tests.fuel.mcollective import oracle
-from tests.fuel.mcollective.oracle import Oracle, to_oracle_notation
+from tests.fuel.mcollective.oracle import Oracle, drop_encodings, to_oracle_notation
 from tests.fuel.mcollective.strategies import apply_mutations, mutations, values
 from tests.fuel.mcollective.vectors import REPLY, REPLY_BODY, REQUEST, REQUEST_BODY
 from tests.support.tools import require_tool
@@ -24,17 +24,20 @@ def ruby() -> Iterator[Oracle]:
         yield ruby_oracle
 
 
+def describe_parsed(raw: bytes) -> str:
+    return drop_encodings(to_oracle_notation(loads(raw)))
+
+
 @pytest.mark.slow
 @given(value=values())
 @oracle_settings
 def test_values_round_trip_through_ruby(ruby: Oracle, value: RubyValue) -> None:
     our_dump = dumps(value)
-    assert loads(our_dump) == value
     response = ruby.load(our_dump)
     assert response is not None
     description, ruby_dump = response
     assert description == to_oracle_notation(value)
-    assert to_oracle_notation(loads(ruby_dump)) == to_oracle_notation(value)
+    assert describe_parsed(our_dump) == describe_parsed(ruby_dump) == drop_encodings(description)
     # Ruby writes links for strings that it interns, such as keys and encoding names.
     if b"@" not in ruby_dump:
         assert ruby_dump == our_dump
@@ -44,7 +47,7 @@ def test_values_round_trip_through_ruby(ruby: Oracle, value: RubyValue) -> None:
 @oracle_settings
 def test_object_links_from_ruby_are_resolved(ruby: Oracle, seed: int) -> None:
     description, dump = ruby.generate(seed)
-    assert to_oracle_notation(loads(dump)) == description
+    assert describe_parsed(dump) == drop_encodings(description)
 
 
 @pytest.mark.slow
@@ -55,13 +58,13 @@ def test_corrupt_data_that_we_accept_means_the_same_to_ruby(
 ) -> None:
     raw = apply_mutations(dumps(value), changes)
     try:
-        parsed_value = loads(raw)
+        our_description = describe_parsed(raw)
     except MarshalError:
         return
     response = ruby.load(raw)
     if response is not None and "encoding" not in str(raw):
         description, _ = response
-        assert description == to_oracle_notation(parsed_value)
+        assert drop_encodings(description) == our_description
 
 
 @given(raw=st.one_of(st.binary(max_size=200), st.binary(max_size=200).map(lambda rest: b"\x04\x08" + rest)))
@@ -112,10 +115,8 @@ MALICIOUS_DUMPS = {
     "a symbol link to nothing": b"\x04\x08;\x00",
     "a symbol in itself": b"\x04\x08I:\x06a\x06;\x00T",
     "a symbol that isn't text": b"\x04\x08:\x06\xff",
-    "a symbol in Shift_JIS": b'\x04\x08I:\x06a\x06:\x0dencoding"\x0eShift_JIS',
     "instance variables on a String": b'\x04\x08I"\x06a\x06:\x07@xi\x00',
     "two instance variables": b'\x04\x08I"\x06a\x07:\x06ET:\x06ET',
-    "an encoding that is a number": b'\x04\x08I"\x06a\x06:\x0dencodingi\x06',
     "an array as a key": b"\x04\x08{\x06[\x000",
     "a boolean as a key": b"\x04\x08{\x06T0",
     "a key twice": b"\x04\x08{\x07i\x000i\x000",
@@ -160,10 +161,7 @@ def test_limits_are_configurable() -> None:
 
 def test_shared_container_is_serialized_twice() -> None:
     shared_list: list[RubyValue] = []
-    assert loads(dumps({"fact": shared_list, "cf_class": shared_list})) == {
-        String(b"fact", "UTF-8"): [],
-        String(b"cf_class", "UTF-8"): [],
-    }
+    assert loads(dumps({"fact": shared_list, "cf_class": shared_list})) == {"fact": [], "cf_class": []}
 
 
 def _build_nested_list(levels: int) -> RubyValue:
@@ -188,6 +186,6 @@ def test_recursive_value_is_rejected() -> None:
         dumps(recursive_list)
 
 
-def test_str_is_serialized_as_utf8_and_bytes_as_binary() -> None:
-    assert loads(dumps(["é", b"\xff", (1,)])) == [String("é".encode(), "UTF-8"), String(b"\xff"), [1]]
-    assert loads(dumps({Symbol("a"): {}})) == {Symbol("a"): {}}
+def test_strings_are_read_as_bytes_and_keys_as_text() -> None:
+    assert loads(dumps(["é", b"\xff", (1,)])) == ["é".encode(), b"\xff", [1]]
+    assert loads(dumps({Symbol("a"): {"b": Symbol("c")}})) == {"a": {"b": Symbol("c")}}

@@ -7,7 +7,6 @@ from typing import Any
 
 from cachetools import LRUCache
 
-from configdb_sync.fuel.mcollective import envelope
 from configdb_sync.fuel.mcollective.envelope import Signer, UnreadableMessageError
 from configdb_sync.fuel.mcollective.marshal import dumps
 from configdb_sync.fuel.nodes.remote.command_output import decode_text
@@ -22,7 +21,7 @@ _DISCOVERY_AGENT = "discovery"
 _WRONG_KEY_SUFFIX = b"-other"
 _REPLY_CACHE_BYTES = 64 << 20
 _NO_FAULT = Fault(FaultKind.DELAY, 0.0)
-_PONG = dumps(envelope.PONG)
+_PONG = dumps("pong")
 
 
 @dataclass(frozen=True)
