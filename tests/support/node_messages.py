@@ -12,6 +12,8 @@ from configdb_sync.fuel.mcollective.envelope import (
 )
 from configdb_sync.fuel.mcollective.marshal import MarshalError, RubyValue, Symbol, dumps, loads
 
+_SHAPE_ERRORS = (AttributeError, KeyError, TypeError, UnicodeError)
+
 
 @dataclass(frozen=True)
 class RpcRequest:
@@ -35,14 +37,16 @@ class RequestEnvelope(Envelope):
 def parse_request(raw: bytes, signer: Signer) -> RequestEnvelope:
     """Verify and parse a request, which is signed like a reply. Raises the same errors as ``parse_reply``."""
     shared_fields, fields = vars(parse_reply(raw, signer)), loads(raw)
-    if "agent" not in fields:
-        raise UnreadableMessageError("unreadable request: the agent is missing")
-    # Fact filters, which are Hashes, are skipped.
-    filters = {
-        filter_type: [condition.decode() for condition in conditions if isinstance(condition, bytes)]
-        for filter_type, conditions in fields.get("filter", {}).items()
-    }
-    return RequestEnvelope(**shared_fields, agent=fields["agent"].decode(), ttl=fields.get("ttl", 0), filters=filters)
+    try:
+        # Fact filters, which are Hashes, are skipped.
+        filters = {
+            filter_type: [condition.decode() for condition in conditions if isinstance(condition, bytes)]
+            for filter_type, conditions in fields.get("filter", {}).items()
+        }
+        agent = fields["agent"].decode()
+    except _SHAPE_ERRORS as error:
+        raise UnreadableMessageError(f"unreadable request: {error}") from None
+    return RequestEnvelope(**shared_fields, agent=agent, ttl=fields.get("ttl", 0), filters=filters)
 
 
 def parse_rpc_request(body: bytes) -> RpcRequest:
@@ -56,7 +60,7 @@ def parse_rpc_request(body: bytes) -> RpcRequest:
             data,
             data.pop("process_results", True) is not False,
         )
-    except (MarshalError, KeyError, TypeError) as error:
+    except (MarshalError, *_SHAPE_ERRORS) as error:
         raise UnreadableMessageError(f"unreadable request: body of {len(body)} bytes: {error}") from None
 
 
