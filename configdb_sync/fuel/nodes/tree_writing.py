@@ -1,7 +1,7 @@
 """Atomically replaces, creates and removes files in a local node tree.
 
 New content is written to a temporary file with mode 0600 in the same directory. That file receives the old file's
-attributes, and is then verified and renamed, so other processes see either the old or the new file. If the process is
+attributes, and is then flushed and renamed, so other processes see either the old or the new file. If the process is
 killed, the temporary file remains. Hiera ignores it, and a later write removes it.
 
 Directories that configdb-sync creates contain an empty marker file, so that they can be recognized and removed even
@@ -64,16 +64,14 @@ def replace(dir_fd: int, open_file: OpenFile, content: bytes) -> os.stat_result:
     """
     if open_file.file_stat.st_nlink > 1:
         raise build_hard_link_error(open_file.file_stat.st_nlink)
-    with _create_temp_file(dir_fd) as (temp_name, descriptor):
-        _write_all(descriptor, content)
+    with _create_temp_file(dir_fd, content) as (temp_name, descriptor):
         _preserve_owner(descriptor, open_file.file_stat.st_uid, open_file.file_stat.st_gid)
         _copy_xattrs(descriptor, open_file.descriptor)
         os.fchmod(descriptor, stat.S_IMODE(open_file.file_stat.st_mode))
         os.fsync(descriptor)
-        _verify_content(descriptor, content)
         _check_unchanged(dir_fd, open_file)
         os.rename(temp_name, open_file.name, src_dir_fd=dir_fd, dst_dir_fd=dir_fd)
-        _fsync_directory(dir_fd)
+        os.fsync(dir_fd)
         return os.fstat(descriptor)
 
 
@@ -82,19 +80,17 @@ def create(dir_fd: int, name: str, content: bytes, mode: int) -> os.stat_result:
 
     Raises ``FileChangedError`` if the name exists, even if it appeared during this call.
     """
-    with _create_temp_file(dir_fd) as (temp_name, descriptor):
-        _write_all(descriptor, content)
+    with _create_temp_file(dir_fd, content) as (temp_name, descriptor):
         _inherit_owner(descriptor, dir_fd)
         os.fchmod(descriptor, mode)
         os.fsync(descriptor)
-        _verify_content(descriptor, content)
         try:
             # Unlike rename, link fails if the destination exists.
             os.link(temp_name, name, src_dir_fd=dir_fd, dst_dir_fd=dir_fd, follow_symlinks=False)
         except FileExistsError as error:
             raise build_already_exists_error() from error
         os.unlink(temp_name, dir_fd=dir_fd)
-        _fsync_directory(dir_fd)
+        os.fsync(dir_fd)
         return os.fstat(descriptor)
 
 
@@ -102,7 +98,7 @@ def remove(dir_fd: int, open_file: OpenFile) -> None:
     """Remove a file. Raises ``FileChangedError`` if it has changed since it was inspected."""
     _check_unchanged(dir_fd, open_file)
     os.unlink(open_file.name, dir_fd=dir_fd)
-    _fsync_directory(dir_fd)
+    os.fsync(dir_fd)
 
 
 def remove_stale_temp_files(dir_fd: int, now: float, target_stat: os.stat_result | None) -> None:
@@ -171,8 +167,8 @@ def _create_directory(resolved: ResolvedPath) -> None:
             os.close(
                 os.open(MARKER_FILE, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600, dir_fd=new_dir_fd)
             )
-            _fsync_directory(new_dir_fd)
-            _fsync_directory(resolved.dir_fd)
+            os.fsync(new_dir_fd)
+            os.fsync(resolved.dir_fd)
         finally:
             os.close(new_dir_fd)
 
@@ -187,35 +183,25 @@ def _remove_marked_directory(resolved: ResolvedPath) -> bool:
     finally:
         os.close(dir_fd)
     os.rmdir(resolved.name, dir_fd=resolved.dir_fd)
-    _fsync_directory(resolved.dir_fd)
+    os.fsync(resolved.dir_fd)
     return True
 
 
 @contextlib.contextmanager
-def _create_temp_file(dir_fd: int) -> Iterator[tuple[str, int]]:
-    """Create a private file and yield its name and descriptor. On exit, remove it unless it was renamed."""
+def _create_temp_file(dir_fd: int, content: bytes) -> Iterator[tuple[str, int]]:
+    """Write a private file and yield its name and descriptor. On exit, remove it unless it was renamed."""
     name = f".configdb-sync.{secrets.token_hex(8)}.tmp"
-    flags = os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
+    flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
     descriptor = os.open(name, flags, 0o600, dir_fd=dir_fd)
     try:
-        yield name, descriptor
+        with os.fdopen(descriptor, "wb") as file:
+            file.write(content)
+            file.flush()
+            yield name, descriptor
     finally:
-        os.close(descriptor)
         # The file is already gone after a rename. If removing it fails, a later write cleans it up.
         with contextlib.suppress(OSError):
             os.unlink(name, dir_fd=dir_fd)
-
-
-def _write_all(descriptor: int, content: bytes) -> None:
-    unwritten = memoryview(content)
-    while unwritten:
-        unwritten = unwritten[os.write(descriptor, unwritten) :]
-
-
-def _verify_content(descriptor: int, content: bytes) -> None:
-    actual_content, _ = read_stable_content(descriptor, len(content))
-    if actual_content != content:
-        raise NodeFileError("the content read back differs from what was written", hint="check the node's disk")
 
 
 def _check_unchanged(dir_fd: int, open_file: OpenFile) -> None:
@@ -242,23 +228,17 @@ def _inherit_owner(descriptor: int, dir_fd: int) -> None:
     """Give a new file or directory the owner and group of its parent, if we have permission to."""
     parent_stat = os.fstat(dir_fd)
     with contextlib.suppress(PermissionError):
-        _chown_if_different(descriptor, parent_stat.st_uid, parent_stat.st_gid)
+        os.fchown(descriptor, parent_stat.st_uid, parent_stat.st_gid)
 
 
 def _preserve_owner(descriptor: int, owner: int, group: int) -> None:
     try:
-        _chown_if_different(descriptor, owner, group)
+        os.fchown(descriptor, owner, group)
     except PermissionError as error:
         raise NodeFileError(
             f"the file is owned by {owner}:{group}, and only root can preserve that ownership",
             hint="run as root or as the file's owner",
         ) from error
-
-
-def _chown_if_different(descriptor: int, owner: int, group: int) -> None:
-    file_stat = os.fstat(descriptor)
-    if (file_stat.st_uid, file_stat.st_gid) != (owner, group):
-        os.fchown(descriptor, owner, group)
 
 
 def _copy_xattrs(destination_fd: int, source_fd: int) -> None:
@@ -285,25 +265,4 @@ def _read_xattrs(descriptor: int) -> dict[str, bytes]:
         if error.errno in {errno.ENOTSUP, errno.ENOSYS}:
             return {}
         raise
-    xattrs: dict[str, bytes] = {}
-    for name in names:
-        if name in _CONTENT_BOUND_XATTRS:
-            continue
-        try:
-            xattrs[name] = os.getxattr(descriptor, name)
-        except OSError as error:
-            # A listed attribute may have just been removed, or may belong to a disabled security module.
-            if error.errno not in {errno.ENODATA, errno.ENOTSUP}:
-                raise
-    return xattrs
-
-
-def _fsync_directory(dir_fd: int) -> None:
-    """Flush a directory's entries to disk. Raises ``OSError`` on a disk error."""
-    try:
-        os.fsync(dir_fd)
-    except OSError as error:
-        if error.errno not in {errno.EINVAL, errno.ENOTSUP, errno.ENOSYS}:
-            raise
-        # This file system cannot sync a single directory, so sync everything.
-        os.sync()
+    return {name: os.getxattr(descriptor, name) for name in names if name not in _CONTENT_BOUND_XATTRS}

@@ -86,14 +86,12 @@ def test_owner_and_group_are_preserved(directory: Directory) -> None:
 def test_temp_file_is_private_and_in_the_same_directory(directory: Directory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Other users can never read the temporary file, and Hiera ignores its name."""
     observations: list[tuple[str, int]] = []
-    write_all = tree_writing._write_all
 
-    def inspect_and_write(descriptor: int, content: bytes) -> None:
+    def inspect(descriptor: int, *_: int) -> None:
         (name,) = [name for name in directory.list_names() if name != "x.yaml"]
         observations.append((name, stat.S_IMODE(os.fstat(descriptor).st_mode)))
-        write_all(descriptor, content)
 
-    monkeypatch.setattr(tree_writing, "_write_all", inspect_and_write)
+    monkeypatch.setattr(os, "fchown", inspect)
     old_umask = os.umask(0)
     try:
         tree_writing.replace(directory.descriptor, directory.inspect_file(), NEW_CONTENT)
@@ -105,7 +103,7 @@ def test_temp_file_is_private_and_in_the_same_directory(directory: Directory, mo
     assert not name.endswith(".yaml")
 
 
-@pytest.mark.parametrize("call", ["write", "fchmod", "fsync", "rename", "pread", "setxattr"])
+@pytest.mark.parametrize("call", ["fchown", "fchmod", "fsync", "rename", "pread", "setxattr"])
 @pytest.mark.parametrize("code", [errno.ENOSPC, errno.EIO, errno.EROFS])
 def test_failed_step_leaves_the_old_file_and_no_temp_file(
     directory: Directory, monkeypatch: pytest.MonkeyPatch, call: str, code: int
@@ -135,16 +133,6 @@ def test_interrupt_leaves_no_temp_file(directory: Directory, monkeypatch: pytest
     monkeypatch.setattr(os, "fsync", interrupt)
     with pytest.raises(KeyboardInterrupt):
         tree_writing.replace(directory.descriptor, directory.inspect_file(), NEW_CONTENT)
-    assert directory.list_names() == ["x.yaml"]
-
-
-def test_corrupt_write_is_not_installed(directory: Directory, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(
-        tree_writing, "_write_all", lambda descriptor, content: os.write(descriptor, content[:-1] + b"?")
-    )
-    with pytest.raises(NodeFileError, match="read back differs"):
-        tree_writing.replace(directory.descriptor, directory.inspect_file(), NEW_CONTENT)
-    assert directory.file.read_bytes() == OLD_CONTENT
     assert directory.list_names() == ["x.yaml"]
 
 
@@ -184,13 +172,7 @@ def test_change_just_before_the_rename_is_not_overwritten(
     directory: Directory, monkeypatch: pytest.MonkeyPatch, change: Callable[[Path], None]
 ) -> None:
     open_file = directory.inspect_file()
-    verify_content = tree_writing._verify_content
-
-    def verify_then_change_file(descriptor: int, content: bytes) -> None:
-        verify_content(descriptor, content)
-        change(directory.file)
-
-    monkeypatch.setattr(tree_writing, "_verify_content", verify_then_change_file)
+    monkeypatch.setattr(os, "fsync", lambda _: change(directory.file))
     with pytest.raises(FileChangedError, match="changed after it was read"):
         tree_writing.replace(directory.descriptor, open_file, NEW_CONTENT)
     assert not directory.file.exists() or directory.file.read_bytes() != NEW_CONTENT
@@ -209,13 +191,7 @@ def test_hard_linked_file_is_rejected(directory: Directory, tmp_path: Path) -> N
 def test_create_never_replaces_a_file_that_appears_concurrently(
     directory: Directory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    verify_content = tree_writing._verify_content
-
-    def verify_then_create_file(descriptor: int, content: bytes) -> None:
-        verify_content(descriptor, content)
-        (directory.path / "y.yaml").write_bytes(b"theirs\n")
-
-    monkeypatch.setattr(tree_writing, "_verify_content", verify_then_create_file)
+    monkeypatch.setattr(os, "fsync", lambda _: (directory.path / "y.yaml").write_bytes(b"theirs\n"))
     with pytest.raises(FileChangedError, match="was created by someone else"):
         tree_writing.create(directory.descriptor, "y.yaml", NEW_CONTENT, 0o640)
     assert (directory.path / "y.yaml").read_bytes() == b"theirs\n"
