@@ -21,7 +21,7 @@ MAX_UNEXPECTED_BODY_BYTES = 1024 * 1024
 
 
 def read_json(request: Request[Any]) -> Any:
-    """Return the JSON body, or ``UNSET`` if there is none. Raises ``HTTPError`` 400, 411, 413 or 415."""
+    """Return the JSON body, or ``UNSET`` if there is none. Raises ``HTTPError`` 400, 413 or 415."""
     content = requests.read_body(request.environ, request.context.limits.max_body_bytes)
     if not content:
         return msgspec.UNSET

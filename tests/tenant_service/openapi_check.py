@@ -11,7 +11,7 @@ from configdb_sync.infrastructure.web.requests import parse_target
 from configdb_sync.tenant_service.openapi import build_openapi
 from configdb_sync.tenant_service.routes import ROUTER
 
-PROTOCOL_STATUSES = frozenset({405, 411, 414, 417, 431})
+PROTOCOL_STATUSES = frozenset({405, 414, 417, 431})
 """Statuses that belong to no operation."""
 ERROR_SCHEMA = {"$ref": "#/components/schemas/ErrorBody"}
 

@@ -28,8 +28,6 @@ See ``WSGIServer`` for why the application is called twice.
 
 _MAX_ADDRESS_LENGTH = 64
 _MAX_NAME_LENGTH = 80
-_RAW_TARGET_KEYS = ("RAW_URI", "REQUEST_URI")
-"""The WSGI keys for the raw target: our server and gunicorn set the first; uWSGI and mod_wsgi set the second."""
 
 _VALID_TARGET = re.compile(r"[\x21\x22\x24-\x7e]*")
 _ABSOLUTE_FORM = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*://[^/?]*")
@@ -47,12 +45,9 @@ class RequestTarget:
 def get_target(environ: Environ) -> RequestTarget:
     """Return the request's path segments and query string.
 
-    Raises ``HTTPError`` 400 if the URL is malformed, or 500 if the WSGI server does not provide the undecoded URL.
+    Raises ``HTTPError`` 400 if the URL is malformed.
     """
-    for key in _RAW_TARGET_KEYS:
-        if key in environ:
-            return parse_target(environ[key])
-    raise http_error(500, "the WSGI server must provide the raw request target in RAW_URI or REQUEST_URI")
+    return parse_target(environ["RAW_URI"])
 
 
 def get_client_address(environ: Environ, *, behind_proxy: bool = False) -> str:
@@ -251,24 +246,16 @@ def compute_body_etag(body: bytes) -> str:
 
 
 def read_body(environ: Environ, limit: int) -> str:
-    """Return the text of the request body, which may be empty. Raises ``HTTPError`` 400, 411 or 413.
+    """Return the text of the request body, which may be empty. Raises ``HTTPError`` 400 or 413.
 
-    Werkzeug's ``get_data`` is not used, because it does not detect a truncated body.
+    The server has validated Content-Length, and drops a request whose body is truncated.
     """
-    content_length = environ.get("CONTENT_LENGTH") or ""
-    is_chunked = "HTTP_TRANSFER_ENCODING" in environ
-    if is_chunked and not environ.get("wsgi.input_terminated"):
-        raise http_error(411, "the Content-Length header is required")
-    if content_length and not (content_length.isascii() and content_length.isdigit()):
-        raise http_error(400, "Content-Length must be a single number")
-    length = int(content_length) if content_length else 0
+    length = int(environ.get("CONTENT_LENGTH") or 0)
     if length > limit:
         raise http_error(413, f"the body is larger than {limit} bytes")
-    content = _read_input(environ, limit + 1 if is_chunked else length)
+    content: bytes = environ["wsgi.input"].read(limit + 1 if "HTTP_TRANSFER_ENCODING" in environ else length)
     if len(content) > limit:
         raise http_error(413, f"the body is larger than {limit} bytes")
-    if not is_chunked and len(content) < length:
-        raise http_error(400, f"the body is truncated: received {len(content)} of {length} bytes")
     try:
         return content.decode("utf-8-sig")
     except UnicodeDecodeError as error:
@@ -281,18 +268,6 @@ def parse_json_body[Result](text: str, parse: Callable[[str], Result]) -> Result
         return parse(text)
     except ValueError as error:
         raise http_error(400, f"the body is not valid JSON: {_describe_json_error(error)}") from None
-
-
-def _read_input(environ: Environ, remaining_bytes: int) -> bytes:
-    """Read up to ``remaining_bytes`` of the request body. Raises ``HTTPError`` 400 if reading fails."""
-    chunks = []
-    try:
-        while remaining_bytes > 0 and (chunk := environ["wsgi.input"].read(remaining_bytes)):
-            chunks.append(chunk)
-            remaining_bytes -= len(chunk)
-    except OSError, ValueError:
-        raise http_error(400, "the body is truncated") from None
-    return b"".join(chunks)
 
 
 def get_media_type(environ: Environ) -> str:

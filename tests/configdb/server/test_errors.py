@@ -113,20 +113,13 @@ def send_wsgi_request(api: Api, **environ: Any) -> TestResponse:
     return TestResponse(body, status, headers, request=None)
 
 
-def test_truncated_and_oversized_bodies_are_rejected(limited_server: Api) -> None:
-    assert_error(send_wsgi_request(limited_server, CONTENT_LENGTH="10", **{"wsgi.input": io.BytesIO(b"{}")}), 400)
+def test_oversized_bodies_are_rejected(limited_server: Api) -> None:
     assert_error(send_wsgi_request(limited_server, CONTENT_LENGTH="3000", **{"wsgi.input": io.BytesIO(b"{}")}), 413)
     # A chunked body has no Content-Length.
-    chunked_environ = {"wsgi.input": io.BytesIO(b" " * 3000), "wsgi.input_terminated": True, "CONTENT_LENGTH": ""}
+    chunked_environ = {"wsgi.input": io.BytesIO(b" " * 3000), "CONTENT_LENGTH": ""}
     assert_error(send_wsgi_request(limited_server, HTTP_TRANSFER_ENCODING="chunked", **chunked_environ), 413)
     chunked_environ["wsgi.input"] = io.BytesIO(b'{"a":1}')
     assert send_wsgi_request(limited_server, HTTP_TRANSFER_ENCODING="chunked", **chunked_environ).status_code == 204
-
-    class FailingInput(io.BytesIO):
-        def read(self, size: int | None = -1, /) -> bytes:
-            raise OSError
-
-    assert_error(send_wsgi_request(limited_server, CONTENT_LENGTH="5", **{"wsgi.input": FailingInput()}), 400)
 
 
 @pytest.mark.parametrize("path", ["/components/\xff", "/environments/5/cluster/\xed\xa0\x80/etags", "/\0"])
