@@ -10,7 +10,9 @@ Comparisons and digests ignore key order but distinguish types: ``1``, ``1.0``, 
 import hashlib
 import json
 import marshal
+import math
 import re
+import sys
 import zlib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -53,6 +55,7 @@ MAX_DEPTH = 200
 VALUE_OVERHEAD_BYTES = 32
 """What a size limit adds for each nested value, because even an empty one takes memory."""
 
+_INTEGER_LIMIT = 10**sys.int_info.default_max_str_digits
 
 # json.dumps with options would create a new encoder for every call.
 _CANONICAL_ENCODER = json.JSONEncoder(separators=(",", ":"), allow_nan=False, sort_keys=True)
@@ -193,6 +196,30 @@ def check_depth(value: Json) -> None:
         if not containers:
             return
     raise ValueError("nested too deeply")
+
+
+def check_storable(value: object) -> None:
+    """Raise ``ValueError`` unless JSON, Hiera files and databases can all hold ``value``. The error omits the value."""
+    check_depth(value)
+    _check_members(value)
+
+
+def _check_members(value: object) -> None:
+    if isinstance(value, dict):
+        if not all(isinstance(key, str) for key in value):
+            raise ValueError("a key is not a string, so put it in quotes")
+        _check_members([*value, *value.values()])
+    elif isinstance(value, list):
+        for child in value:
+            _check_members(child)
+    elif isinstance(value, str):
+        if "\0" in value or not is_valid_unicode(value):
+            raise ValueError("a value or key contains NUL or a lone surrogate, which cannot be stored")
+    elif isinstance(value, int):
+        if abs(value) >= _INTEGER_LIMIT:
+            raise ValueError("an integer has too many digits")
+    elif value is not None and not (isinstance(value, float) and math.isfinite(value)):
+        raise ValueError("JSON has no type for dates, binary data, NaN or infinity, so put them in quotes")
 
 
 def dumps(value: Serializable) -> str:

@@ -5,15 +5,12 @@ style preserves every type and string. Unprintable characters are escaped, becau
 folded into a space. A caller can ask for another style, which is used only for the strings that are safe in that style.
 """
 
-import math
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from configdb_sync.basics.common.jsonvalues import MAX_DEPTH, Json, is_valid_unicode
 from configdb_sync.basics.hiera.builder import Value
-from configdb_sync.basics.hiera.errors import UnreadableDocumentError, build_document_error, format_error_path
-from configdb_sync.basics.hiera.scalars import RubyScalar, ScalarError, check_integer, resolve
+from configdb_sync.basics.hiera.scalars import RubyScalar, resolve
 
 _PLAIN_KEY = re.compile(r"_*[A-Za-z][A-Za-z0-9_./-]*")  # Ruby 1.9 reads a plain _1 as an integer.
 _PLAIN_SYMBOL = re.compile(r":[A-Za-z_][A-Za-z0-9_]*[?!]?")
@@ -107,11 +104,6 @@ def dump_literal(value: Value, column: int) -> list[str] | None:
     if not content or content != content.strip() or not content.replace("\n", "").isprintable():
         return None
     return ["|-" if content == value else "|", *(line and " " * column + line for line in content.split("\n"))]
-
-
-def check_serializable(value: Json) -> None:
-    """Raise ``DocumentError`` unless both YAML and JSON can represent ``value``. The error omits the value."""
-    _check_serializable_at(value, [])
 
 
 def dump_scalar(value: Value) -> str:
@@ -208,49 +200,3 @@ def _escape(character: str) -> str:
     if code_point <= 0xFF:
         return f"\\x{code_point:02X}"
     return f"\\u{code_point:04X}" if code_point <= 0xFFFF else f"\\U{code_point:08X}"
-
-
-def _check_serializable_at(value: Json, path: list[object]) -> None:
-    if len(path) > MAX_DEPTH + 1 or (len(path) > MAX_DEPTH and isinstance(value, dict | list)):
-        raise build_document_error(f"nested more than {MAX_DEPTH} levels deep")
-    if isinstance(value, dict):
-        for key, child in value.items():
-            if not isinstance(key, str):
-                raise _build_value_error("the key is not a string", [*path, key])
-            _check_string_serializable(key, path)
-            path.append(key)
-            _check_serializable_at(child, path)
-            path.pop()
-    elif isinstance(value, list):
-        for index, child in enumerate(value):
-            path.append(index)
-            _check_serializable_at(child, path)
-            path.pop()
-    else:
-        _check_scalar_serializable(value, path)
-
-
-def _check_scalar_serializable(value: Json, path: list[object]) -> None:
-    if isinstance(value, str):
-        _check_string_serializable(value, path)
-    elif isinstance(value, float):
-        if not math.isfinite(value):
-            raise _build_value_error("the value is infinite or NaN, which JSON cannot represent", path)
-    elif isinstance(value, int) and not isinstance(value, bool):
-        try:
-            check_integer(value)
-        except ScalarError as error:
-            raise _build_value_error(f"the value {error}", path) from None
-    elif value is not None and not isinstance(value, bool):
-        raise _build_value_error("the value has a type that JSON cannot represent", path)
-
-
-def _check_string_serializable(text: str, path: list[object]) -> None:
-    if "\0" in text:
-        raise _build_value_error("the value or key contains a NUL character", path)
-    if not text.isascii() and not is_valid_unicode(text):
-        raise _build_value_error("the value or key contains an unpaired surrogate", path)
-
-
-def _build_value_error(reason: str, path: list[object]) -> UnreadableDocumentError:
-    return build_document_error(f"{reason}, at key {format_error_path(path)}" if path else reason)

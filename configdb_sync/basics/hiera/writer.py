@@ -27,11 +27,11 @@ from functools import partial
 from itertools import starmap
 
 from configdb_sync.basics.common.blocks import cache_large_blocks
-from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, Json, check_storable, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
-from configdb_sync.basics.hiera.dumper import YamlStyle, check_serializable, dump_block
+from configdb_sync.basics.hiera.dumper import YamlStyle, dump_block
 from configdb_sync.basics.hiera.entry_text import edit_entry, list_aliases, move_changed_anchors, restore_entry
-from configdb_sync.basics.hiera.errors import build_document_error
+from configdb_sync.basics.hiera.errors import build_document_error, format_error_path
 from configdb_sync.basics.hiera.file_text import FileText, UnsupportedLayoutError
 from configdb_sync.basics.hiera.splitter import BOM, decode
 from configdb_sync.basics.hiera.type_marks import inherit_block_marks, restore_key_type, restore_types, to_json
@@ -360,7 +360,10 @@ def _edit_block(text: str, old: list[Json], new: list[Json], style: YamlStyle) -
 
 @cache_large_blocks
 def _check_block(key: str, value: Json) -> None:
-    check_serializable({key: value})
+    try:
+        check_storable({key: value})
+    except ValueError as error:
+        raise build_document_error(f"cannot write the key {format_error_path([key])}: {error}") from None
 
 
 @cache_large_blocks

@@ -3,8 +3,7 @@
 import json
 import math
 import re
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from collections.abc import Callable, Mapping
 
 import yaml
 
@@ -43,17 +42,10 @@ def _parse_null(text: str) -> None:
         raise ValueError("expected 'null' or nothing")
 
 
-def check_json(value: Any) -> None:
-    """Raise ``ValueError`` if a value cannot be represented in JSON or is nested too deeply."""
-    jsonvalues.check_depth(value)
-    if not all(map(_has_json_type, _iter_nested_values(value))):
-        raise ValueError("JSON has no dates, binary data, non-string keys, NaN or infinity, so put them in quotes")
-
-
 def _parse_yaml(text: str) -> Json:
     value = load_yaml(text)
     load_spelling(text)  # Rejects a blank value.
-    check_json(value)
+    jsonvalues.check_storable(value)
     return value
 
 
@@ -100,13 +92,10 @@ def parse_value(text: str, type_name: str, label: str = "the value") -> Json:
 
 def check_storable_strings(value: Json) -> None:
     """Raise ``SettingsError`` if a string or key contains characters that files and databases cannot store."""
-    for nested_value in _iter_nested_values(value):
-        for element in (*nested_value, nested_value) if isinstance(nested_value, dict) else (nested_value,):
-            if isinstance(element, str) and ("\0" in element or not is_valid_unicode(element)):
-                raise SettingsError(
-                    "the value or key contains NUL or a lone surrogate",
-                    hint="remove that character, which cannot be stored",
-                )
+    try:
+        jsonvalues.check_storable(value)
+    except ValueError as error:
+        raise SettingsError(str(error), hint="remove that character") from None
 
 
 def render_value(value: Json, output_format: str) -> str:
@@ -148,22 +137,3 @@ def _dump_json(value: Json, indent: int | None = None) -> str:
     """Return JSON with readable non-ASCII characters, unless it contains lone surrogates that must be escaped."""
     text = json.dumps(value, indent=indent, ensure_ascii=False)
     return text if is_valid_unicode(text) else json.dumps(value, indent=indent)
-
-
-def _iter_nested_values(value: Json) -> Iterator[Json]:
-    """Yield ``value`` and every value nested in it, including the mappings and lists themselves."""
-    yield value
-    if isinstance(value, dict):
-        for key, child in value.items():
-            if not isinstance(key, str):
-                yield {key}  # a set, so that check_json rejects the non-string key
-            yield from _iter_nested_values(child)
-    elif isinstance(value, list):
-        for child in value:
-            yield from _iter_nested_values(child)
-
-
-def _has_json_type(value: Json) -> bool:
-    if isinstance(value, float):
-        return math.isfinite(value)
-    return value is None or isinstance(value, (bool, int, str, list, dict))

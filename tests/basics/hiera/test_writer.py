@@ -332,8 +332,8 @@ def test_very_long_keys_round_trip() -> None:
     [
         ("a\0", "NUL"),
         ("\ud83d", "surrogate"),
-        (float("nan"), "infinite or NaN"),
-        (float("inf"), "infinite or NaN"),
+        (float("nan"), "NaN or infinity"),
+        (float("inf"), "NaN or infinity"),
         pytest.param(10**4300, "digits", id="long integer"),
         ({1: 2}, "key"),
         ({"\udc00": 1}, "surrogate"),
@@ -353,7 +353,7 @@ def test_write_depth_limit_matches_read_limit() -> None:
     for _ in range(199):
         nested_list = [nested_list]
     assert HieraReader().read(render_new_file({"a": nested_list})).values == {"a": nested_list}
-    with pytest.raises(DocumentError, match="200 levels"):
+    with pytest.raises(DocumentError, match="nested too deeply"):
         render_new_file({"a": [nested_list]})
 
 

@@ -37,7 +37,7 @@ COUNTED_FUNCTIONS: dict[str, tuple[Any, str, str]] = {
     "parse YAML": (block_parser, "parse_yaml", "arguments"),
     "locate keys": (file_text, "iter_events", "arguments"),
     "locate nested keys": (entry_text, "iter_events", "arguments"),
-    "check for YAML": (writer, "check_serializable", "arguments"),
+    "check for YAML": (writer, "check_storable", "arguments"),
     "serialize YAML": (writer, "dump_block", "result"),
     "parse JSON": (jsonvalues._STRICT_DECODER, "raw_decode", "result"),
     "unpack a record": (jsonvalues, "decompress", "result"),

@@ -4,7 +4,15 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, VALUE_OVERHEAD_BYTES, Json, JsonOrAbsent, dumps, iter_scalars
+from configdb_sync.basics.common.jsonvalues import (
+    ABSENT,
+    VALUE_OVERHEAD_BYTES,
+    Json,
+    JsonOrAbsent,
+    check_storable,
+    dumps,
+    iter_scalars,
+)
 from configdb_sync.basics.common.masking import contains_mask, is_secret_path
 from configdb_sync.basics.common.yaml_input import QUOTING_HINT, InvalidYamlError, load_spelling, load_yaml
 from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
@@ -111,10 +119,11 @@ def check_value(key: KeyPath, value: Json, *, sensitive: bool = False, max_bytes
     check_size(key, value, max_bytes)
     key_text = format_key(key)
     try:
-        typed.check_json(value)
+        check_storable(value)
     except ValueError as error:
-        raise InvalidRuleError(f"the value of {key_text} is invalid: {error}", hint="use JSON types only") from None
-    typed.check_storable_strings(value)
+        raise InvalidRuleError(
+            f"the value of {key_text} is invalid: {error}", hint="use only JSON types and valid text"
+        ) from None
     check_no_mask(key, value)
     if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
         raise InvalidRuleError(
