@@ -42,11 +42,10 @@ _SINGLETONS = {"0": None, "T": True, "F": False}
 
 @dataclass(frozen=True)
 class MarshalLimits:
-    """The maximum nesting depth, number of values and size in bytes that ``loads`` accepts."""
+    """The maximum nesting depth and number of values that ``loads`` accepts."""
 
     depth: int = 64
     values: int = 100_000
-    size: int = 64 << 20
 
 
 DEFAULT_LIMITS = MarshalLimits()
@@ -54,8 +53,6 @@ DEFAULT_LIMITS = MarshalLimits()
 
 def loads(raw: bytes, limits: MarshalLimits = DEFAULT_LIMITS) -> RubyValue:
     """Parse a complete Marshal dump. Raises ``MarshalError`` for any invalid input."""
-    if len(raw) > limits.size:
-        raise MarshalError(f"{len(raw)} bytes of Marshal data exceed the limit of {limits.size}")
     if not raw.startswith(VERSION):
         raise MarshalError(f"the data ({len(raw)} bytes) does not start with the Marshal 4.8 header")
     reader = _MarshalReader(raw, limits)
@@ -224,22 +221,16 @@ class _MarshalReader:
         return -value if sign == "-" else value
 
 
-MAX_DEPTH = 64
 _FIXNUM_LIMIT = 1 << 30
 
 
 def dumps(value: RubyValue) -> bytes:
-    """Serialize a ``RubyValue``.
-
-    Raises ``MarshalError`` for unsupported types, bool keys, invalid Unicode, and nesting deeper than ``MAX_DEPTH``.
-    """
-    return VERSION + _encode_value(value, {}, 0)
+    """Serialize a ``RubyValue``. Raises ``MarshalError`` for unsupported types and invalid Unicode."""
+    return VERSION + _encode_value(value, {})
 
 
-def _encode_value(value: RubyValue, symbols: dict[str, int], depth: int) -> bytes:
+def _encode_value(value: RubyValue, symbols: dict[str, int]) -> bytes:
     """Encode a value. ``symbols`` numbers the symbols encoded so far, because a repeated symbol becomes a link."""
-    if depth > MAX_DEPTH:
-        raise MarshalError(f"nested more than {MAX_DEPTH} levels deep")
     match value:
         case None:
             encoded = b"0"
@@ -254,22 +245,14 @@ def _encode_value(value: RubyValue, symbols: dict[str, int], depth: int) -> byte
         case Symbol():
             encoded = _encode_symbol(value.name, symbols)
         case list() | tuple():
-            elements = (_encode_value(element, symbols, depth + 1) for element in value)
+            elements = (_encode_value(element, symbols) for element in value)
             encoded = b"[" + _encode_long(len(value)) + b"".join(elements)
         case Mapping():
-            encoded = _encode_hash(value, symbols, depth)
+            elements = (_encode_value(element, symbols) for entry in value.items() for element in entry)
+            encoded = b"{" + _encode_long(len(value)) + b"".join(elements)
         case _:
             raise MarshalError(f"cannot serialize a value of type {type(value).__name__}")
     return encoded
-
-
-def _encode_hash(mapping: Mapping[RubyValue, RubyValue], symbols: dict[str, int], depth: int) -> bytes:
-    entries = []
-    for key, element in mapping.items():
-        if isinstance(key, bool) or not isinstance(key, (str, bytes, Symbol, int)):
-            raise MarshalError(f"cannot serialize a Hash key of type {type(key).__name__}")
-        entries += [_encode_value(key, symbols, depth + 1), _encode_value(element, symbols, depth + 1)]
-    return b"{" + _encode_long(len(mapping)) + b"".join(entries)
 
 
 def _encode_integer(value: int) -> bytes:

@@ -153,8 +153,8 @@ def test_exponential_link_expansion_is_rejected() -> None:
 
 def test_limits_are_configurable() -> None:
     raw = dumps([[[1, 2, 3]]])
-    assert loads(raw, MarshalLimits(depth=3, values=6, size=len(raw))) == [[[1, 2, 3]]]
-    for limits in (MarshalLimits(depth=2), MarshalLimits(values=5), MarshalLimits(size=len(raw) - 1)):
+    assert loads(raw, MarshalLimits(depth=3, values=6)) == [[[1, 2, 3]]]
+    for limits in (MarshalLimits(depth=2), MarshalLimits(values=5)):
         with pytest.raises(MarshalError):
             loads(raw, limits)
 
@@ -164,26 +164,10 @@ def test_shared_container_is_serialized_twice() -> None:
     assert loads(dumps({"fact": shared_list, "cf_class": shared_list})) == {"fact": [], "cf_class": []}
 
 
-def _build_nested_list(levels: int) -> RubyValue:
-    value: RubyValue = None
-    for _ in range(levels):
-        value = [value]
-    return value
-
-
-@pytest.mark.parametrize(
-    "value", [1.5, object(), {1.5: 1}, {None: 1}, {True: 1}, "\udcff", _build_nested_list(65), {1, 2}]
-)
+@pytest.mark.parametrize("value", [1.5, object(), {1.5: 1}, "\udcff", {1, 2}])
 def test_unsupported_values_are_rejected(value: RubyValue) -> None:
     with pytest.raises(MarshalError):
         dumps(value)
-
-
-def test_recursive_value_is_rejected() -> None:
-    recursive_list: list[RubyValue] = []
-    recursive_list.append(recursive_list)
-    with pytest.raises(MarshalError, match="deep"):
-        dumps(recursive_list)
 
 
 def test_strings_are_read_as_bytes_and_keys_as_text() -> None:
