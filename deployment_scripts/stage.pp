@@ -18,6 +18,10 @@ if "${settings::modulepath}" =~ /^(\/[\w.\/-]+)\/stage\/(pre|main|post)\/([0-9]+
 # applied.
 $exit_delay = inline_template('<% at_exit { sleep 1 } %>')
 
+# The stage prints UTF-8. If the master lacks the locale that Fuel asks for, Puppet reads the output as ASCII, and any
+# other character would fail the task.
+$output_encoding = inline_template('<% Encoding.default_external = "UTF-8" %>')
+
 Exec {
   path => '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
 }

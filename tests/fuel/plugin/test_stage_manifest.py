@@ -51,6 +51,16 @@ def test_stage_gets_its_environment_and_its_failure_fails_the_task(plugin: Path)
     assert "returned 1 instead of" in process.stderr
 
 
+@pytest.mark.parametrize("locale", ["C", "xx_XX.UTF-8"])
+def test_stage_may_print_any_character_in_any_locale(
+    plugin: Path, locale: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (plugin / "deployment_scripts/upload_data_to_configdb").write_text("#!/bin/sh\necho 'ok: größe…'\n")
+    monkeypatch.setenv("LC_ALL", locale)
+    process = apply_stage(plugin, "main", "7")
+    assert ("ok: größe…" in process.stdout, "Exec[" in process.stderr) == (True, False)
+
+
 def test_puppet_outlives_its_summary(plugin: Path) -> None:
     """Fuel 9 reports a failure if Puppet exits right after its summary. A slow machine only widens the gap."""
     process = apply_stage(plugin, "pre", "7")
