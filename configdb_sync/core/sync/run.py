@@ -38,7 +38,7 @@ from configdb_sync.core.overrides.tracking.states import KeyCheck
 from configdb_sync.core.sync.decide.override_warnings import find_orphan_warnings
 from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.node_steps import plan_node
-from configdb_sync.core.sync.options import Accept
+from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.owners import Owners
 from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
 from configdb_sync.core.sync.read.active_rules import RunRules
@@ -370,9 +370,10 @@ class Run(RunInputs):
             selected_ids &= options.within
         remote = RemoteEnvironment(self.client, options, self.clock, self.owners, self.masker.secret_fields)
         remote.load()
+        options = replace(options, levels=remote.addresses.levels)
         if remote.exists and not options.addresses.is_keyed_by_id:
             stored_nodes = self._load_inventory().nodes
-            remote.reserve_levels(node for node in stored_nodes if self._may_still_own_level(node, node_ids))
+            remote.reserve_levels(node for node in stored_nodes if self._may_still_own_level(node, node_ids, options))
         node_ids = [node_id for node_id in node_ids if node_id in selected_ids]
         self.listener.on_start(len(node_ids))
         records = RecordStore(self.database, self.nodes.location, options.environment, self.run_id)
@@ -402,14 +403,14 @@ class Run(RunInputs):
         )
         return context, node_ids
 
-    def _may_still_own_level(self, node: Node, listed_ids: Sequence[str]) -> bool:
+    def _may_still_own_level(self, node: Node, listed_ids: Sequence[str], options: RunOptions) -> bool:
         """Return whether a stored node may still use its level. This is false if it was removed or renamed."""
         if self.node_list is None:
             # A sync of selected nodes may not list the other nodes, so assume that they still exist.
-            return self.options.is_narrowed or node.id in listed_ids
+            return options.is_narrowed or node.id in listed_ids
         if node.id not in self.node_list.by_id:
             return False
-        current_value = self.options.addresses.get_level_value(node.id, self.node_list.by_id[node.id].fqdn)
+        current_value = options.addresses.get_level_value(node.id, self.node_list.by_id[node.id].fqdn)
         return current_value in {None, get_innermost_value(node.levels)}
 
     def _load_inventory(self) -> Inventory:

@@ -26,7 +26,7 @@ def test_status_shows_the_cause_until_a_sync_succeeds(cli: CommandLine, tmp_path
     assert "the pre stage failed: cannot list" in fail()
     create_node_trees(tmp_path / "nodes", "1")
     assert cli(*stage).code == cli("status", "--exit-code").code == 0
-    assert "hierarchy levels" in fail("--levels", "hosts=%{uid}")
+    assert "not a valid template" in fail("--levels", "hosts=%{uid")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("configdb_sync.api.wiring.runs.open_source", Mock(side_effect=KeyError("hunter2")))
         output = fail() + cli("history", "show", "last").out

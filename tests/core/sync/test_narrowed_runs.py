@@ -125,3 +125,18 @@ def test_override_is_not_called_orphaned_while_a_new_node_may_have_its_level(clo
     cloud.add_node(3, fqdn="node-2.example.com")
     result = cloud.cli("plan", "--node", 1)
     assert (result.code, "raw_key" in result.out) == (0, False)
+
+
+@pytest.mark.parametrize(
+    "levels", ["nodes=%{uid}", "hosts=%{fqdn}", "cluster=%{deployment_id},nodes=%{fqdn}", "nodes=%{fqdn},ids=%{uid}"]
+)
+def test_changed_levels_setting_does_not_affect_a_deployment(cloud: Cloud, levels: str) -> None:
+    cloud.env.overrides.set("workers", 7, node=2)
+    cloud.sync()
+    nodes = cloud.env.nodes.list()
+    cloud.settings["levels"] = levels
+    cloud.rewrite(2, workers=3)
+    for stage in ("pre", "main", "post"):
+        assert cloud.cli("sync", "--stage", stage).code == 0
+        assert cloud.read_key("workers") == [9, 7]
+    assert cloud.env.nodes.list() == nodes

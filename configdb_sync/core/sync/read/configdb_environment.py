@@ -20,7 +20,7 @@ from configdb_sync.basics.common.names import (
     format_component_name,
     format_extra_component_name,
 )
-from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS, Levels
+from configdb_sync.basics.settings.parsers import Levels
 from configdb_sync.configdb.client import addresses, changes
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import (
@@ -64,8 +64,9 @@ class RemoteEnvironment:
         self._client = client
         self._clock = clock
         self._environment_id = options.environment
-        self._addresses = options.addresses
-        self._level_names = tuple(name for name, _ in options.levels)
+        self.addresses = options.addresses
+        """The nodes' levels. In a stage, ``load`` replaces the settings with the levels of earlier syncs."""
+        self._is_stage = options.stage is not None
         self._recorded_levels: Levels | None = None
         self._default_tenant = self._tenant = options.tenant
         self._owners = owners
@@ -100,25 +101,24 @@ class RemoteEnvironment:
         if self._environment is None:
             self._tenant = self._owners.get_home_tenant(self._environment_id, None, self._default_tenant)
             return
-        stored_names = self._environment.levels
-        is_prefix = stored_names == self._level_names[: len(stored_names)]
-        if not is_prefix and not self._client.has_levels(self._environment, self._level_names):
-            raise EnvironmentMismatchError(
-                f"environment {self._environment_id} has the hierarchy levels {_format_level_names(stored_names)},"
-                f" but the settings have {_format_level_names(self._level_names)}; nothing was changed",
-                hint="set `levels` to the environment's levels, outermost first; the default is 'nodes=%{uid}'. If"
-                " another tool has changed the levels, `configdb-sync doctor` shows the repair",
-            )
         self._load_definitions(self._environment)
-        self._reject_lcm_environment()
         recorded_tenant = None
         if self.bookkeeping_id is not None:
             self.root_bookkeeping = self._client.get_values(self._environment_id, (), self.bookkeeping_id)
             formats.ENVIRONMENT_BOOKKEEPING.check(self.root_bookkeeping)
             if isinstance(self.root_bookkeeping.get("tenant"), str):
                 recorded_tenant = self.root_bookkeeping["tenant"]
-            self._load_recorded_levels(addresses.read_recorded_levels(self.root_bookkeeping))
+            self._recorded_levels = addresses.read_recorded_levels(self.root_bookkeeping)
+        if self._is_stage and self._recorded_levels is not None:
+            # A changed setting must neither fail Fuel's deployment nor move the nodes away from their overrides.
+            self.addresses = addresses.Addresses(self._environment_id, self._recorded_levels)
+        self._check_levels(self._environment)
+        self._reject_lcm_environment()
         self._tenant = self._owners.get_home_tenant(self._environment_id, recorded_tenant, self._default_tenant)
+
+    @property
+    def _level_names(self) -> tuple[str, ...]:
+        return tuple(name for name, _ in self.addresses.levels)
 
     def _reject_lcm_environment(self) -> None:
         """Raise ``EnvironmentMismatchError`` if the environment was populated by fuel-plugin-lcm.
@@ -135,28 +135,33 @@ class RemoteEnvironment:
                 hint="use another ConfigDB, as docs/how-to/migrate-from-lcm.md describes",
             )
 
-    def _load_recorded_levels(self, recorded_levels: Levels | None) -> None:
-        """Remember the stored level templates, and raise ``EnvironmentMismatchError`` if the settings differ.
+    def _check_levels(self, environment: StoredEnvironment) -> None:
+        """Raise ``EnvironmentMismatchError`` if the settings differ from the stored level names or templates.
 
         Different templates would move the nodes to other levels, where their overrides no longer apply.
         """
-        self._recorded_levels = recorded_levels
-        if recorded_levels is not None and not self._addresses.starts_with(recorded_levels):
+        stored_names, recorded_levels = environment.levels, self._recorded_levels
+        is_prefix = stored_names == self._level_names[: len(stored_names)]
+        if not is_prefix and not self._client.has_levels(environment, self._level_names):
+            raise EnvironmentMismatchError(
+                f"environment {self._environment_id} has the hierarchy levels {_format_level_names(stored_names)},"
+                f" but the settings have {_format_level_names(self._level_names)}; nothing was changed",
+                hint="set `levels` to the environment's levels, outermost first; the default is 'nodes=%{uid}'. If"
+                " another tool has changed the levels, `configdb-sync doctor` shows the repair",
+            )
+        if recorded_levels is not None and not self.addresses.starts_with(recorded_levels):
             raise EnvironmentMismatchError(
                 f"environment {self._environment_id} stores its nodes at {addresses.format_levels(recorded_levels)},"
-                f" but the settings have {addresses.format_levels(self._addresses.levels)}; nothing was changed",
+                f" but the settings have {addresses.format_levels(self.addresses.levels)}; nothing was changed",
                 hint=f"set `levels` to '{addresses.format_levels(recorded_levels)}'; to start over with new levels,"
                 f" run `configdb-sync config del --env {self._environment_id} -r {BOOKKEEPING_DATA_SOURCE}"
                 " --key levels`, and then sync with --accept-configdb, which keeps the rules",
             )
 
     def _store_level_templates(self) -> None:
-        """Store the level templates for later syncs and commands, unless they are the defaults."""
-        levels = self._addresses.levels
-        is_recorded = (
-            levels == DEFAULT_LEVELS if self._recorded_levels is None else len(self._recorded_levels) == len(levels)
-        )
-        if self.bookkeeping_id is None or is_recorded:
+        """Store the level templates for later syncs and commands."""
+        levels = self.addresses.levels
+        if self.bookkeeping_id is None or len(self._recorded_levels or ()) == len(levels):
             return
         self._update_root_bookkeeping(partial(addresses.with_recorded_levels, levels=levels))
         self._recorded_levels = levels
@@ -377,11 +382,11 @@ class RemoteEnvironment:
         self._is_newly_created = self._environment.is_new
         self._load_definitions(self._environment, [component, bookkeeping_component])
         if self.bookkeeping_id is not None:
-            document = addresses.with_recorded_levels({"tenant": self._tenant}, self._addresses.levels)
+            document = addresses.with_recorded_levels({"tenant": self._tenant}, self.addresses.levels)
             self._client.put_values(
                 self._environment_id, (), self.bookkeeping_id, formats.ENVIRONMENT_BOOKKEEPING.add_version(document)
             )
-            self._recorded_levels = self._addresses.levels
+            self._recorded_levels = self.addresses.levels
 
     def _add_data_sources(self, environment: StoredEnvironment, data_sources: Collection[str]) -> None:
         """Add data sources to the home tenant's component. Errors are saved, and raised later by ``check_created``."""
