@@ -10,7 +10,7 @@ from dataclasses import replace
 from configdb_sync.api.wiring.runs import SyncJob, build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import find_last_source
-from configdb_sync.errors import ConfigDBSyncError, NewerThanBackupError
+from configdb_sync.errors import ConfigDBSyncError, NewerThanBackupError, NodeError
 from configdb_sync.infrastructure.store.runs import RunStore
 
 
@@ -32,9 +32,10 @@ def _sync_newer_nodes(session: Session, environment_id: int) -> Iterable[ConfigD
     # A backup is often restored to a scratch directory only to test it, which must not affect the cloud.
     options = replace(build_run_options(session.settings, environment_id, node_changes="keep"), writes_files=False)
     with open_run(session, source, options) as run:
-        problems = run.plan().problems
-    if node_ids := {str(problem.node) for problem in problems if isinstance(problem, NewerThanBackupError)}:
+        plan = run.plan()
+    if node_ids := {str(problem.node) for problem in plan.problems if isinstance(problem, NewerThanBackupError)}:
         options = replace(options, within=frozenset(node_ids))
         with open_run(session, source, options) as run:
             SyncJob(session, options).execute(run)
-    return problems
+    unread_ids = [*plan.missing_ids, *(node.node for node in plan.nodes if node.is_skipped and not node.is_undeployed)]
+    return [*plan.problems, *(NodeError("the node could not be read", node=node_id) for node_id in unread_ids)]

@@ -152,6 +152,15 @@ def test_a_restore_writes_no_file_and_names_the_nodes_that_differ_or_cannot_be_r
 
 
 @pytest.mark.slow
+def test_a_restore_names_a_missing_node(cloud: Cloud) -> None:
+    backup = cloud.root.with_name("backup.tar.gz")
+    assert cloud.cli("admin", "backup", backup).code == 0
+    cloud.remove_node(2)
+    result = cloud.cli("admin", "restore", backup, "--replace")
+    assert "node 2: the node could not be read" in result.out + result.err
+    assert "before Fuel's next deployment" in result.out + result.err
+
+
 def test_a_deployment_right_after_the_restore_takes_the_password_from_globals(cloud: Cloud) -> None:
     for node_id in (1, 2):
         cloud.write(node_id, "globals", {"verbose": False, "nova": cloud.read(node_id)["nova"]})
