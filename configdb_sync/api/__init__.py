@@ -32,10 +32,11 @@ lazy from configdb_sync.core.deploy.report import (
     TransactionResult,
 )
 lazy from configdb_sync.core.deploy.verify.health import HealthWait
-lazy from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
+lazy from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, KeyEntry, Log, RunDetails
 lazy from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
 lazy from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
 lazy from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
+lazy from configdb_sync.core.overrides.model.key_changes import KeyChange
 lazy from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
 lazy from configdb_sync.core.overrides.model.rules import Rule, Scope
 lazy from configdb_sync.core.overrides.parse.commands import NoSuchRuleError, Replacement
@@ -64,6 +65,7 @@ lazy from configdb_sync.core.queries.results import Comparison, LookupResult, Mi
 lazy from configdb_sync.core.queries.stored_keys import StoredKey
 lazy from configdb_sync.core.sync.plan import Plan
 lazy from configdb_sync.core.sync.report.outcome import Report
+lazy from configdb_sync.core.sync.uploads import Upload
 lazy from configdb_sync.errors import (
     BusyError,
     ConfigDBError,
@@ -116,6 +118,8 @@ __all__ = [
     "Interruption",
     "InvalidFileError",
     "InvalidRuleError",
+    "KeyChange",
+    "KeyEntry",
     "KnownNode",
     "Log",
     "LookupResult",
@@ -169,6 +173,7 @@ __all__ = [
     "UnknownNameError",
     "UnknownNodeError",
     "UnsafeError",
+    "Upload",
     "ValueChange",
     "WarningKind",
     "WatchReport",

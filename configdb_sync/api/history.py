@@ -19,6 +19,7 @@ from configdb_sync.core.history.entries import (
     ChangeEntry,
     Log,
     RunDetails,
+    iter_change_entries,
     merge_entries,
     read_change_details,
 )
@@ -30,6 +31,7 @@ from configdb_sync.core.overrides.report.results import RawResult
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.store.runs import RunNode, RunStore, StoredRun
+from configdb_sync.infrastructure.store.uploads import UploadStore
 
 __all__ = ["LAST", "DocumentHistory", "History", "RunNode", "StoredRun"]
 
@@ -69,8 +71,8 @@ class History:
         Args:
             limit: The maximum number of entries. The default is 20, or no limit if ``since`` is given.
             since: Return only the entries since this time. A duration such as ``"8h"`` is counted back from now.
-            key: Return only the changes to this key, to its parents or to the keys inside it, and no sync runs. A
-                direct change to a ConfigDB document counts as a change to the whole top-level key.
+            key: Return only the changes to this key, to its parents or to the keys inside it, and no sync runs. These
+                include Fuel's changes and the manual edits that syncs have uploaded.
         """
         if limit is not None and limit < 1:
             raise SettingsError(f"the limit {limit} is not positive", hint="give 1 or more")
@@ -176,19 +178,11 @@ class History:
     ) -> Sequence[ChangeEntry]:
         """Return an environment's matching changes with secrets masked, the newest first."""
         session = self.session.for_environment(environment_id)
-        with session.open_client(policy=NO_RETRIES) as client:
-            view = build_view(session, client, environment_id)
-            rule_set = view.read_rules()
-            matching_changes = (
-                change
-                for change in view.storage.iter_changes(rule_set)
-                if (start_time is None or change.time >= start_time) and (key is None or change.concerns(key))
-            )
-            changes = list(islice(matching_changes, limit))
-            if not changes:
-                return []
-            masker = view.load_masker(rule_set)
-        return [ChangeEntry.from_change(environment_id, change, masker) for change in changes]
+        with session.open_client(policy=NO_RETRIES) as client, closing(session.open_database()) as database:
+            uploads = None if key is None else UploadStore(database, environment_id)
+            entries = iter_change_entries(build_view(session, client, environment_id), uploads, key)
+            matching_entries = (entry for entry in entries if start_time is None or entry.change.time >= start_time)
+            return list(islice(matching_entries, limit))
 
     def _read_run_details(self, run_id: str) -> RunDetails:
         with self._open_run_store() as run_store:

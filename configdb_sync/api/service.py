@@ -5,7 +5,7 @@ Requests share one ConfigDB client. Each change is recorded with the HTTP caller
 
 import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
 
@@ -36,6 +36,7 @@ from configdb_sync.core.overrides.report.results import ApplyResult, OverrideSta
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.overrides.validate.ownership import Ownership
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.node_values import NodeValuesPage
 from configdb_sync.core.queries.results import SearchResult
@@ -77,11 +78,15 @@ class ServiceApi:
         """Return an ``Environment`` that reads through the shared ConfigDB client."""
         return Environment(environment_id, replace(self.session, shared_client=self.get_client()))
 
+    def open_view(self, environment_id: int) -> AbstractContextManager[OverrideView]:
+        """Return read access to an environment's overrides."""
+        return open_view(self.environment(environment_id).session, environment_id)
+
     def resolve(self, address: DocumentAddress) -> DocumentAddress:
         """Resolve the node name in an address. Raises ``SettingsError`` if it is unknown or ambiguous."""
         if not address.levels:
             return address
-        with open_view(self.environment(address.env).session, address.env) as view:
+        with self.open_view(address.env) as view:
             if not dict(address.levels).keys() <= set(
                 changes.require_environment(self.get_client(), address.env).levels
             ):
@@ -106,7 +111,7 @@ class ServiceApi:
 
     def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
         """Return the state of each key that is or was overridden, on each node."""
-        with open_view(self.environment(environment_id).session, environment_id) as view:
+        with self.open_view(environment_id) as view:
             return view.list_key_states()
 
     def load_inventory(self, environment_id: int) -> Inventory:
@@ -253,7 +258,7 @@ class ServiceApi:
 
     def read_rule_sets(self, environment_id: int) -> dict[str, ManagedRules]:
         """Return the rules of each tool or overrides file, by name. See ``group_by_manager``."""
-        with open_view(self.environment(environment_id).session, environment_id) as view:
+        with self.open_view(environment_id) as view:
             # An offline node keeps the state of its last sync. It delays a set only if it lacks one of the values.
             inventory = replace(view.inventory, missing_ids=())
             statuses = replace(view, inventory=inventory).list_overrides(include_removed=True)

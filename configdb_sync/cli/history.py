@@ -14,10 +14,12 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.cli.help import CommandGroup
 from configdb_sync.cli.history_output import (
     ENTRY_TABLE,
+    KEY_TABLE,
     VERSION_DIFF_TABLE,
     VERSION_TABLE,
     ChangeDetailsOutput,
     HistoryOutput,
+    KeyHistoryOutput,
     RunDetailsOutput,
     VersionDiffOutput,
     VersionListOutput,
@@ -91,8 +93,8 @@ def history() -> None:
     help="Maximum number of entries to show.  [default: 20, or no limit with --since]",
 )
 @click.option("--since", metavar="TIME", help="Show only entries since this time, such as 12h, 7d or 2027-03-01.")
-@key_option("Show only changes to this key, its parents or its subkeys.")
-@table_options(HistoryOutput | VersionListOutput, ENTRY_TABLE, VERSION_TABLE)
+@key_option("Show the changes to this key, its parents or its subkeys, including those by Fuel and by hand.")
+@table_options(HistoryOutput | KeyHistoryOutput | VersionListOutput, ENTRY_TABLE, KEY_TABLE, VERSION_TABLE)
 def list_entries(
     env_history: History,
     document: DocumentHistory | None,
@@ -107,7 +109,7 @@ def list_entries(
     With --data-source, lists the versions of that document instead, with the author, time, run and reason of each.
     """
     if document is None:
-        show_log(env_history.list(limit=limit, since=since, key=key), output)
+        show_log(env_history.list(limit=limit, since=since, key=key), output, by_key=key is not None)
         return
     if since is not None:
         raise SettingsError("--since does not apply to a document's versions", hint="use --limit")

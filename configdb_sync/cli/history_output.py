@@ -10,7 +10,13 @@ import msgspec
 from configdb_sync.api.history import RunNode, StoredRun
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import format_level_path
-from configdb_sync.basics.common.wording import format_count, format_names, format_problems, sanitize_line
+from configdb_sync.basics.common.wording import (
+    format_count,
+    format_names,
+    format_node_ids,
+    format_problems,
+    sanitize_line,
+)
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.formats import DATA_FORMATS, show_json
 from configdb_sync.cli.help import set_hint_environment
@@ -18,10 +24,11 @@ from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_escaped_lines, sh
 from configdb_sync.cli.override_output import format_assignment, format_rule_author
 from configdb_sync.cli.tables import Table, TableOutput
 from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
-from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
+from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, KeyEntry, Log, RunDetails
 from configdb_sync.core.history.versions import VersionDiff
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
+from configdb_sync.core.overrides.model.key_changes import KeyChange
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.validate.ownership import describe_origin
 from configdb_sync.core.sync.diff import LeafChange
@@ -66,6 +73,7 @@ class ChangeRow(msgspec.Struct, tag_field="type", tag="change"):
     author: str
     summary: str
     reason: str | None
+    key_changes: tuple[KeyChange, ...]
 
 
 class HistoryOutput(msgspec.Struct):
@@ -73,6 +81,13 @@ class HistoryOutput(msgspec.Struct):
 
     errors: list[str]
     entries: list[RunRow | ChangeRow]
+
+
+class KeyHistoryOutput(msgspec.Struct):
+    """The changes to one key, newest first. If some could not be read, ``errors`` explains why."""
+
+    errors: list[str]
+    entries: list[KeyEntry]
 
 
 class VersionRow(msgspec.Struct):
@@ -117,7 +132,7 @@ class ChangeDetailsOutput(ChangeRow):
     example, applying an overrides file makes the file the owner of any existing rule that it declares.
 
     If the change is too old to be undone, ``is_archived`` is true. Its rules are then listed only in
-    ``archived_rules``, without their values.
+    ``archived_rules``, and their values in ``key_changes``.
     """
 
     removed: tuple[Rule, ...]
@@ -161,6 +176,15 @@ ENTRY_TABLE = Table(
     },
     headings={"environment": "env"},
 )
+KEY_TABLE = replace(
+    ENTRY_TABLE,
+    row_type=KeyEntry,
+    truncate=("author",),
+    formatters={
+        "id": ENTRY_TABLE.formatters["id"],
+        "summary": lambda row: _format_key_change(row) + (f": {row.reason}" if row.reason else ""),
+    },
+)
 VERSION_TABLE = Table(
     "versions",
     VersionRow,
@@ -174,19 +198,20 @@ VERSION_TABLE = Table(
 VERSION_DIFF_TABLE = Table("changes", LeafChangeOutput, ("key", "before", "after"), truncate=("before", "after"))
 
 
-def show_log(log: Log, output: TableOutput) -> None:
-    """Print runs and changes, with a warning if changes could not be read."""
+def show_log(log: Log, output: TableOutput, *, by_key: bool) -> None:
+    """Print runs and changes, or one row for each changed key, with a warning if changes could not be read."""
     _warn_about_unreadable_changes(log.errors)
-    rows = [
-        _build_run_row(entry) if isinstance(entry, StoredRun) else _build_change_row(entry) for entry in log.entries
-    ]
-    table = ENTRY_TABLE
-    if len({row.environment for row in rows}) == 1:
+    errors = [str(error) for error in log.errors]
+    result: HistoryOutput | KeyHistoryOutput
+    if by_key:
+        changes = (entry for entry in log.entries if isinstance(entry, ChangeEntry))
+        table, result = KEY_TABLE, KeyHistoryOutput(errors, [row for entry in changes for row in entry.key_entries])
+    else:
+        rows = [_build_run_row(row) if isinstance(row, StoredRun) else _build_change_row(row) for row in log.entries]
+        table, result = ENTRY_TABLE, HistoryOutput(errors, rows)
+    if len({row.environment for row in result.entries}) == 1:
         table = replace(table, default_columns=[column for column in table.default_columns if column != "environment"])
-    replace(output, table=table).show(
-        HistoryOutput([str(error) for error in log.errors], rows),
-        empty_message="There are no matching runs or changes.",
-    )
+    replace(output, table=table).show(result, empty_message="There are no matching runs or changes.")
 
 
 def show_details(details: RunDetails | ChangeDetails, output: TableOutput) -> None:
@@ -283,6 +308,7 @@ def _build_change_row(entry: ChangeEntry) -> ChangeRow:
         author=change.author,
         summary=_summarize_entry(entry),
         reason=change.reason,
+        key_changes=entry.key_changes,
     )
 
 
@@ -370,7 +396,9 @@ def _format_change(details: ChangeDetails) -> Iterator[str]:
             if format_rule_author(rule) != author_text:
                 yield f"  {format_rule_author(rule)}"
     if isinstance(change, ArchivedChange):
-        yield from _format_archived_rules(change)
+        yield "  This change is too old to be undone."
+        for item in details.key_changes:
+            yield f"Changed {_format_key_change(item)}" + (f": {item.reason}" if item.reason else "")
     for rule in details.taken_over:
         yield f"Took over {format_assignment(rule, rule.value)} from {describe_origin(rule)}"
     for block, leaf_changes in details.differences.items():
@@ -380,12 +408,11 @@ def _format_change(details: ChangeDetails) -> Iterator[str]:
         )
 
 
-def _format_archived_rules(change: ArchivedChange) -> Iterator[str]:
-    yield "  This change is too old to be undone, and the values of its rules are no longer kept."
-    for rule in change.rules:
-        source = f" in {rule.data_source}" if rule.data_source else ""
-        reason = f": {rule.reason}" if rule.reason and rule.reason != change.reason else ""
-        yield f"{rule.action.capitalize()} {format_key(rule.key)}{source} for {rule.scope}{reason}"
+def _format_key_change(change: KeyChange | KeyEntry) -> str:
+    before, after = (text or "(absent)" for text in (change.before, change.after))
+    scope = f" for {change.applies_to}" if change.applies_to else ""
+    nodes = f" on {format_node_ids(change.nodes)}" if change.nodes else ""
+    return f"{format_key(change.key)}{scope}: {before} -> {after}{nodes}"
 
 
 def _format_indented_change(leaf_change: LeafChange) -> str:

@@ -50,7 +50,9 @@ _NO_STORE = ("Cache-Control", "no-store, no-transform")
 def build_request_change_info(request: Request[Any]) -> ChangeInfo:
     """Return the audit information for the changes that a request makes."""
     origin = get_client_address(request.environ)
-    return ChangeInfo(request.caller.name, origin, request.id, read_microseconds(request.context.clock))
+    return ChangeInfo(
+        request.caller.get_author(request.environ), origin, request.id, read_microseconds(request.context.clock)
+    )
 
 
 def refresh_status(request: Request[Any], fields: str | None = None) -> bool:

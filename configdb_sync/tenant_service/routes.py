@@ -5,6 +5,7 @@ from typing import Any
 from configdb_sync.operations.status.views.documents import HistoryView, LayersView
 from configdb_sync.operations.status.views.environments import EnvironmentPage
 from configdb_sync.operations.status.views.findings import FindingPage
+from configdb_sync.operations.status.views.history import KeyHistoryPage
 from configdb_sync.operations.status.views.matrix import MatrixView
 from configdb_sync.operations.status.views.nodes import LookupView, NodeView
 from configdb_sync.operations.status.views.overrides import OverridePage
@@ -239,6 +240,9 @@ ROUTES = (
     # Status as both JSON and HTML
     *_build_status_routes("/nodes/{node}", status.show_node, pages.show_node, NodeView, _READ_STATUS_VALUES),
     *_build_status_routes("/search", status.search, pages.search, SearchView, _READ_STATUS_VALUES),
+    *_build_status_routes(
+        "/history", status.list_key_changes, pages.list_key_changes, KeyHistoryPage, _READ_STATUS_VALUES
+    ),
     *_build_status_routes("/runs", status.list_runs, pages.list_runs, RunPage),
     *_build_status_routes("/runs/{run}", status.show_run, pages.show_run, RunView),
     *_build_status_routes("/overrides", status.list_overrides, pages.list_overrides, OverridePage),

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
@@ -31,6 +33,8 @@ from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.parameters import Query
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.rows import RegistryTransaction
+
+_MAX_AUDITED_KEYS = 100
 
 
 def list_rule_sets(request: Request[Query]) -> ApiResponse:
@@ -85,7 +89,7 @@ def _apply(
         result = request.context.documents.apply_rules(
             environment_id,
             convert_document({"version": 1, "name": name, "overrides": entries}),
-            author=request.caller.name,
+            author=request.caller.get_author(request.environ),
             run=request.id,
             reason=reason,
             force=force,
@@ -93,7 +97,7 @@ def _apply(
             check=check_current_rules,
         )
     if result.change is not None and not dry_run:
-        _add_audit_entry(request, result.change)
+        _add_audit_entry(request, result.change, result.masker)
     if result.errors:
         message = "the rules were stored, but some nodes' effective data is outdated; repeat the request, or run a sync"
         raise http_error(503, message, ("Retry-After", "5")) from result.errors[0]
@@ -135,20 +139,22 @@ def _check_preconditions(request: Request[Any], rules: Sequence[Rule]) -> None:
         raise http_error(412, "the rule set does not satisfy If-Match or If-None-Match; read it again")
 
 
-def _add_audit_entry(request: Request[Any], change: Change) -> None:
+def _add_audit_entry(request: Request[Any], change: Change, masker: Masker) -> None:
     """Record a change in the audit trail of the environment's home tenant.
 
-    The audit trail outlives a purge, so the keys and values are left to the history entry that it refers to.
+    The audit trail outlives a purge, so the values are left to the history entry that it refers to.
     """
     registry = request.context.registry
     home_tenant = registry.find_home_tenant(request.environment)
     if home_tenant is None:
         return
     path = ResourcePath(home_tenant.id, request.environment)
+    keys = [format_key(masker.mask_path(key)) for key in change.keys]
+    details = {"keys": keys[:_MAX_AUDITED_KEYS], "key_count": len(keys), "reason": change.reason}
 
     def add_entry(transaction: RegistryTransaction) -> None:
         transaction.add_audit_entry(
-            path.tenant, path.relative, "rules", name=request.match.rule_set, change=change.revision
+            path.tenant, path.relative, "rules", name=request.match.rule_set, change=change.revision, **details
         )
 
     registry.write(build_request_change_info(request), add_entry)

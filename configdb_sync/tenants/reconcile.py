@@ -11,6 +11,7 @@ times. All steps are idempotent.
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime
+from functools import partial
 from typing import Any
 
 from sqlalchemy import Connection
@@ -26,12 +27,15 @@ from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.changes import require_environment
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import Component, DocumentAddress, StoredEnvironment
+from configdb_sync.core.overrides.model.key_changes import drop_sources
 from configdb_sync.core.overrides.store.purge import purge_rules
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.sync.cleanup.purged_records import purge_records
+from configdb_sync.core.sync.uploads import rewrite_uploads
 from configdb_sync.errors import SettingsError, UnsupportedError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.erasure import delete_stored_diffs
+from configdb_sync.infrastructure.store.uploads import UploadStore
 from configdb_sync.tenants import ownership, queries
 
 
@@ -173,6 +177,7 @@ def purge_definitions(
         storage, data_sources = OverrideStorage.open(client, environment_id), set(purged_names_by_id.values())
         purge_records(storage, database, data_sources, is_environment_deleted=is_environment_deleted)
         delete_stored_diffs(database, environment_id, data_sources)
+        rewrite_uploads(UploadStore(database, environment_id), partial(drop_sources, sources=data_sources))
         rule_count = purge_rules(storage, data_sources, now)
         if rule_count:
             actions.append(f"deleted override rules: {rule_count}")

@@ -27,12 +27,10 @@ from configdb_sync.configdb.server.errors import (
     TooLargeError,
 )
 from configdb_sync.configdb.server.messages import (
-    AUTHOR_HEADER,
     PRODUCT,
     PRODUCT_HEADER,
     ConfigDBRequest,
     ServerLimits,
-    decode_header,
     render_error,
 )
 from configdb_sync.configdb.server.routes import OPEN_PATHS, match_route, remove_prefix
@@ -125,9 +123,7 @@ class ConfigDBApplication:
         caller = self._authenticate(http_request)
         route, arguments = match_route(http_request.method, _decode_path(http_request))
         check_unique_names(http_request.args.items(multi=True), "query parameter")
-        # With Keystone, the history records the authenticated user as the author. With other authentication methods,
-        # the client may specify the author in a header.
-        author = (caller.user_id is None and decode_header(http_request.headers, AUTHOR_HEADER)) or caller.name
+        author = caller.get_author(http_request.environ)
         request = ConfigDBRequest(
             http_request, self.database, self.limits, author, self.clock, self.content_reader, self.render_metrics
         )

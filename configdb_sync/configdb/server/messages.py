@@ -6,11 +6,10 @@ from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Protocol
-from urllib.parse import unquote_to_bytes
 
 import msgspec
 from sqlalchemy import Connection
-from werkzeug.datastructures import Headers, MultiDict
+from werkzeug.datastructures import MultiDict
 from werkzeug.wrappers import Request
 
 from configdb_sync.basics.common import jsonvalues
@@ -25,9 +24,9 @@ from configdb_sync.configdb.server.errors import InvalidDataError, RequestError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
 from configdb_sync.infrastructure.web.requests import (
-    INVALID_ESCAPE,
     Environ,
     Preconditions,
+    decode_header,
     get_content_encoding,
     get_media_type,
     parse_json_body,
@@ -38,7 +37,6 @@ from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines,
 
 RUN_HEADER = "X-Configdb-Run"
 COMMENT_HEADER = "X-Configdb-Comment"
-AUTHOR_HEADER = "X-Configdb-Author"
 VERSION_HEADER = "X-Configdb-Version"
 PRODUCT_HEADER = "Server-Product"
 PRODUCT = f"configdb-sync/{__version__}"
@@ -189,11 +187,11 @@ class ConfigDBRequest:
 
     def read_authorship(self) -> Authorship:
         """Return the history metadata for this request. Raises ``HTTPError`` 400 for a malformed header."""
-        run = decode_header(self.http.headers, RUN_HEADER)
+        run = decode_header(self.http.environ, RUN_HEADER)
         return Authorship(
             self.author,
             run or self.default_run,
-            decode_header(self.http.headers, COMMENT_HEADER, _MAX_COMMENT_LENGTH),
+            decode_header(self.http.environ, COMMENT_HEADER, _MAX_COMMENT_LENGTH),
             to_microseconds(self.clock()),
             is_new_run=not run,
         )
@@ -207,27 +205,6 @@ def convert_body[Result](body: Json, body_type: type[Result]) -> Result:
         raise InvalidDataError(f"invalid request body: {error}") from None
     except UnicodeEncodeError:
         raise InvalidDataError("invalid request body: a field contains an unpaired surrogate") from None
-
-
-def decode_header(headers: Headers, header_name: str, max_length: int = 255) -> str | None:
-    """Decode a percent-encoded header, or return None if it is missing or empty.
-
-    Raises ``HTTPError`` 400 if it is malformed, contains control characters or is longer than ``max_length``.
-    """
-    encoded_text = headers.get(header_name)
-    if not encoded_text:
-        return None
-    if INVALID_ESCAPE.search(encoded_text):
-        raise http_error(400, f"the header {header_name} must be percent-encoded UTF-8")
-    try:
-        text = unquote_to_bytes(encoded_text.encode("latin-1")).decode("utf-8")
-    except UnicodeError:
-        raise http_error(400, f"the header {header_name} must be percent-encoded UTF-8") from None
-    if len(text) > max_length:
-        raise http_error(400, f"the header {header_name} has {len(text)} characters; the limit is {max_length}")
-    if any(ord(character) < 32 and character not in "\n\t" for character in text):
-        raise http_error(400, f"the header {header_name} must not contain control characters")
-    return text.strip() or None
 
 
 def document_response(text: str, etag: str, version: int | None = None) -> ApiResponse:

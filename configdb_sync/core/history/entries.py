@@ -1,21 +1,51 @@
 """History entries: sync runs from the state database, and changes recorded in ConfigDB."""
 
 import heapq
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
+from functools import cache, partial
 from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.truth import NoTruthValue
+from configdb_sync.basics.common.wording import format_node_ids
+from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key
 from configdb_sync.core.history.undo import find_blocks_by_digest, group_blocks_by_document
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange, BlockChange, Change
+from configdb_sync.core.overrides.model.key_changes import KeyChange
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments
+from configdb_sync.core.overrides.report.changed_keys import add_key_changes
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.sync import diff
+from configdb_sync.core.sync.uploads import Upload, load_uploads
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
+from configdb_sync.infrastructure.store.uploads import UploadStore
+
+
+class KeyEntry(KeyedOutput, frozen=True, kw_only=True, forbid_unknown_fields=True, tag_field="type", tag="change"):
+    """A change of one key. ``before`` and ``after`` are masked JSON, or null if there was no such key.
+
+    ``kind`` is ``fuel`` or ``edit`` for a change that a sync uploaded, and ``id`` is then the ID of that run.
+    Otherwise, they are the operation and the number of a change. ``nodes`` lists the nodes whose value changed.
+    """
+
+    id: str
+    time: datetime
+    environment: int
+    kind: str
+    author: str
+    summary: str
+    reason: str | None
+    key: KeyPath
+    before: str | None
+    after: str | None
+    nodes: tuple[str, ...]
+    data_sources: tuple[str, ...]
+    applies_to: str | None
 
 
 @dataclass(frozen=True)
@@ -23,7 +53,9 @@ class ChangeEntry:
     """A history entry for a change to an environment. Secrets in rule values and in keys are masked.
 
     Attributes:
-        change: The change, excluding the rules in ``taken_over``. An old change is an ``ArchivedChange``.
+        change: The change, excluding the rules in ``taken_over``. An old change is an ``ArchivedChange``, and
+            what a sync has uploaded from the nodes is an ``Upload``.
+        key_changes: The values of each key before and after the change.
         taken_over: The rules that only received a new owner, as they were before the change. A rule's owner
             (``manager``) is the overrides file that declares it.
     """
@@ -31,6 +63,24 @@ class ChangeEntry:
     environment_id: int
     change: Change
     taken_over: tuple[Rule, ...] = field(default=(), kw_only=True)
+    key_changes: tuple[KeyChange, ...] = field(default=(), kw_only=True)
+
+    @property
+    def key_entries(self) -> list[KeyEntry]:
+        """The ``key_changes`` as they appear in JSON output."""
+        change = self.change
+        return [
+            KeyEntry(
+                **vars(replace(item, reason=item.reason or change.reason)),
+                id=change.run if isinstance(change, Upload) else str(change.revision),
+                time=change.time,
+                environment=self.environment_id,
+                kind=change.action,
+                author=change.author,
+                summary=f"{format_key(item.key)} for {item.applies_to or format_node_ids(item.nodes)}",
+            )
+            for item in self.key_changes
+        ]
 
     @classmethod
     def from_change(cls, environment_id: int, change: Change, masker: Masker) -> ChangeEntry:
@@ -39,12 +89,26 @@ class ChangeEntry:
         def mask(rules: Iterable[Rule]) -> tuple[Rule, ...]:
             return tuple(replace(rule.mask(masker), key=masker.mask_path(rule.key)) for rule in rules)
 
-        shown = change.shown
+        shown = replace(change.shown, packed_keys="")
         blocks = tuple(_mask_block(block, masker) for block in shown.blocks)
         shown = replace(shown, added=mask(shown.added), removed=mask(shown.removed), blocks=blocks)
         if isinstance(shown, ArchivedChange):
             shown = replace(shown, rules=tuple(replace(rule, key=masker.mask_path(rule.key)) for rule in shown.rules))
-        return cls(environment_id, shown, taken_over=mask(change.takeovers))
+        key_changes = tuple(item.mask(masker) for item in change.key_changes or ())
+        return cls(environment_id, shown, taken_over=mask(change.takeovers), key_changes=key_changes)
+
+
+def iter_change_entries(view: OverrideView, uploads: UploadStore | None, key: KeyPath | None) -> Iterator[ChangeEntry]:
+    """Yield an environment's changes and ``uploads``, newest first, with only what concerns ``key`` if it is given."""
+    rule_set = view.read_rules()
+    get_masker = cache(partial(view.load_masker, rule_set))
+    logs = view.storage.iter_changes(rule_set), load_uploads(uploads) if uploads else ()
+    for change in heapq.merge(*logs, key=lambda change: change.time, reverse=True):
+        described = change if change.key_changes else add_key_changes(change, get_masker(), view.inventory.nodes)
+        items = [item for item in described.key_changes or () if key is None or item.concerns(key)]
+        if items or key is None:
+            selected = described if key is None else change.with_key_changes(items)
+            yield ChangeEntry.from_change(view.storage.environment_id, selected, get_masker())
 
 
 def _mask_block(block: BlockChange, masker: Masker) -> BlockChange:
@@ -118,6 +182,7 @@ def read_change_details(documents: RawDocuments, change: Change, masker: Masker)
             if key in old_values and key in new_values:
                 old, new = ({} if values[key] is ABSENT else {key: values[key]} for values in (old_values, new_values))
                 differences[block] = diff.diff_documents(old, new, masker)
+    change = add_key_changes(change, masker, documents.view.inventory.nodes)
     entry = ChangeEntry.from_change(storage.environment_id, change, masker)
     differences = {_mask_block(block, masker): leaf_changes for block, leaf_changes in differences.items()}
-    return ChangeDetails(entry.environment_id, entry.change, differences, taken_over=entry.taken_over)
+    return ChangeDetails(**vars(entry), differences=differences)

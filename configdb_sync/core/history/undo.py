@@ -61,8 +61,8 @@ def _find_change_to_undo(storage: OverrideStorage, rule_set: RuleSet, revision: 
     change = find_change(rule_set, storage.iter_changes(rule_set), revision)
     if isinstance(change, ArchivedChange):
         raise NoSuchEntryError(
-            f"change {revision} is too old to be undone: only the last {MAX_HISTORY} changes keep their values",
-            hint=f"set the earlier values manually; `configdb-sync history show {revision}` lists the keys",
+            f"change {revision} is too old to be undone: only the last {MAX_HISTORY} changes can be",
+            hint=f"set the earlier values manually; `configdb-sync history show {revision}` lists them",
         )
     if change.action == FAILURE_ACTION:
         raise SettingsError(

@@ -25,6 +25,7 @@ from configdb_sync.core.overrides.plan.planner import ChangePlanner, list_edited
 from configdb_sync.core.overrides.plan.request import ChangeRequest, HoldRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render
+from configdb_sync.core.overrides.report.changed_keys import add_key_changes
 from configdb_sync.core.overrides.report.kept_overrides import describe_kept_overrides
 from configdb_sync.core.overrides.report.results import ChangeResult
 from configdb_sync.core.overrides.store import conversion
@@ -188,6 +189,11 @@ class OverrideEditor(ChangePlanner):
 
     def _store(self, rule_set: RuleSet, document: Document, etag: str | None, *, has_history_entry: bool) -> bool:
         """Replace the rules ``document``, and return False if someone else has changed it."""
+        if any(change.keys for change in rule_set.history if not change.packed_keys):
+            # The archive keeps no other values.
+            masker, nodes = self.load_masker(rule_set), self.inventory.nodes
+            history = tuple(add_key_changes(change, masker, nodes) for change in rule_set.history)
+            rule_set = replace(rule_set, history=history)
         if not self.storage.write_rules(rule_set, document, etag, has_history_entry=has_history_entry):
             _LOG.debug("someone else has changed the rules; starting again")
             return False

@@ -3,12 +3,14 @@
 import functools
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
-from itertools import islice
+from itertools import groupby, islice
 
 from configdb_sync.basics.common.blocks import BlockMemo, cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.masking import Masker, Path
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.value_format import MAX_VALUE_LENGTH, format_difference, format_masked_value
+from configdb_sync.basics.common.wording import format_count
 from configdb_sync.core.inventory.keys import is_prefix
 from configdb_sync.core.overrides.model.rules import Provenance
 from configdb_sync.core.overrides.options.service_options import is_implied_difference
@@ -26,13 +28,15 @@ class LeafChange:
     """A change to a single value, or the addition of a top-level key in a new document.
 
     ``before`` and ``after`` are formatted for display (see ``format_difference``), and are None if the key is absent.
-    ``provenance`` describes the rule that causes the change, if any.
+    ``provenance`` describes the rule that causes the change, if any. ``subtree`` is the outermost mapping that was
+    added or removed together with the key.
     """
 
     path: Path
     before: str | None
     after: str | None
     provenance: Provenance | None = None
+    subtree: Path = ()
 
     @property
     def sign(self) -> str:
@@ -64,7 +68,25 @@ def diff_documents(
 
 def _diff_blocks(key: str, before: JsonOrAbsent, after: JsonOrAbsent, masker: Masker) -> tuple[LeafChange, ...]:
     changes = _diff_values((key,), before, after, masker)
-    return tuple(replace(change, path=masker.mask_path(change.path)) for change in changes)
+    return tuple(
+        replace(change, path=masker.mask_path(change.path), subtree=masker.mask_path(change.subtree))
+        for change in changes
+    )
+
+
+def fold_subtrees(changes: Iterable[LeafChange], max_leaves: int = 1) -> list[LeafChange]:
+    """Return the changed values first, and replace each larger added or removed subtree with one change.
+
+    The keys that a rule sets are never folded, because the user has named them.
+    """
+    folded = []
+    for subtree, group in groupby(changes, lambda change: () if change.provenance else change.subtree):
+        leaves = list(group)
+        if subtree and len(leaves) > max_leaves:
+            text = f"{{{format_count(len({leaf.path[len(subtree)] for leaf in leaves}), 'key')}}}"
+            leaves = [LeafChange(subtree, leaves[0].before and text, leaves[0].after and text)]
+        folded += leaves
+    return sorted(folded, key=lambda change: change.sign != "~")
 
 
 def add_provenance(
@@ -112,9 +134,12 @@ def _diff_values(path: Path, before: JsonOrAbsent, after: JsonOrAbsent, masker: 
         return
     if before is not ABSENT and not isinstance(before, dict):
         yield LeafChange(path, format_masked_value(path, before, masker), None)
+    # Each service option keeps its own line, although the first one brings the mappings around it.
+    is_subtree = (before is ABSENT or after is ABSENT) and path[0] != CONFIGURATION_KEY
     for key in _list_changed_keys(old_mapping, new_mapping):
         if not is_implied_difference((*path, key), (before, after)):
-            yield from _diff_values((*path, key), old_mapping.get(key, ABSENT), new_mapping.get(key, ABSENT), masker)
+            changes = _diff_values((*path, key), old_mapping.get(key, ABSENT), new_mapping.get(key, ABSENT), masker)
+            yield from (replace(change, subtree=path) for change in changes) if is_subtree else changes
     if after is not ABSENT and not isinstance(after, dict):
         yield LeafChange(path, None, format_masked_value(path, after, masker))
 

@@ -13,10 +13,12 @@ from configdb_sync.core.sync.report.formats import render_for_storage
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.progress import NullListener, RunProgress
 from configdb_sync.core.sync.run import Run
+from configdb_sync.core.sync.uploads import record_uploads
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.approvals import Approvals, UnsafeChange
 from configdb_sync.infrastructure.store.lease import lock_environment
 from configdb_sync.infrastructure.store.runs import INTERRUPTED, RunInfo, RunJournal, RunStore
+from configdb_sync.infrastructure.store.uploads import UploadStore
 
 
 @dataclass(frozen=True)
@@ -144,6 +146,7 @@ class RunSession:
             stored_report = render_for_storage(report)
         with self.run.optional_steps.guard(Step.HISTORY):
             journal.finish(report.outcome, totals, stored_report, self.run.nodes.list_ids(), self.keep_runs)
+        self._record_uploads(report)
         self._update_status()
 
     def _record_aborted_run(
@@ -151,8 +154,14 @@ class RunSession:
     ) -> None:
         self.progress.stop(error)
         with self.run.optional_steps.guard(Step.HISTORY):
-            journal.abort(outcome, exit_code, render_for_storage(self.progress.build_report()))
+            report = self.progress.build_report()
+            journal.abort(outcome, exit_code, render_for_storage(report))
+            self._record_uploads(report)
         self._update_status()
+
+    def _record_uploads(self, report: Report) -> None:
+        with self.run.optional_steps.guard(Step.HISTORY):
+            record_uploads(UploadStore(self.run.database, self.info.environment), self.info, report)
 
     def _update_status(self) -> None:
         with self.run.optional_steps.attempt(Step.STATUS):

@@ -35,6 +35,7 @@ NO_SOURCE = "no source"
 """The ``source`` of a stage that failed before its sync started."""
 IS_WAITING = RUN_NODES.c.outcome == WAITING
 _FLUSH_INTERVAL_SECONDS = 1.0
+_KEPT_IDLE_DIVISOR = 5
 _HAS_SYNCED_A_NODE = sa.exists().where(
     RUN_NODES.c.run == RUNS.c.id,
     sa.or_(RUN_NODES.c.outcome == DONE, RUN_NODES.c.uploads > 0, RUN_NODES.c.writes > 0),
@@ -200,7 +201,7 @@ class RunJournal:
         node_ids: Iterable[str],
         keep_runs: int,
     ) -> None:
-        """Record the run's outcome and report, and delete all but the ``keep_runs`` newest runs.
+        """Record the run's outcome and report, and delete all but ``keep_runs`` runs.
 
         Args:
             totals: The run's totals, keyed by their column names in ``RUNS``.
@@ -296,7 +297,12 @@ class RunJournal:
         run_ids = sa.select(RUNS.c.id).where(in_environment).order_by(RUNS.c.number.desc())
         # Always keep the last run that synced a node, because it determines the default source of node files.
         last_synced_id = connection.scalar(run_ids.where(_HAS_SYNCED_A_NODE).limit(1))
-        old_run_ids = run_ids.offset(max(keep_runs, 1))
+        # Runs that changed nothing go first, except for the newest ones. A gap between stages would look like a stage
+        # that was missed, so these always go in order.
+        newest_ids = run_ids.limit(keep_runs // _KEPT_IDLE_DIVISOR or 1).correlate(None)
+        is_wanted = sa.or_(RUNS.c.id.in_(newest_ids), RUNS.c.stage.is_not(None), RUNS.c.uploads + RUNS.c.writes > 0)
+        ranked_ids = run_ids.order_by(None).order_by(sa.case((is_wanted, 0), else_=1), RUNS.c.number.desc())
+        old_run_ids = ranked_ids.offset(max(keep_runs, 1))
         for table, run_column in ((RUN_NODES, RUN_NODES.c.run), (RUN_REPORTS, RUN_REPORTS.c.run), (RUNS, RUNS.c.id)):
             connection.execute(sa.delete(table).where(run_column.in_(old_run_ids), run_column != last_synced_id))
 

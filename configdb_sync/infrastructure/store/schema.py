@@ -68,6 +68,14 @@ RUN_REPORTS = sa.Table(
     sa.Column("body", EncryptedBytes, nullable=False),
 )
 
+UPLOADS = sa.Table(
+    "uploads",
+    metadata,
+    sa.Column("environment", sa.Integer, primary_key=True),
+    sa.Column("number", sa.BigInteger, primary_key=True, autoincrement=False),
+    sa.Column("body", EncryptedBytes, nullable=False),
+)
+
 OPEN_PROBLEMS = sa.Table(
     "open_problems",
     metadata,
@@ -241,6 +249,7 @@ ENCRYPTED_TABLES = (
     EncryptedTable(FINGERPRINTS),
     EncryptedTable(RUNS),
     EncryptedTable(RUN_REPORTS),
+    EncryptedTable(UPLOADS),
     EncryptedTable(OPEN_PROBLEMS),
     EncryptedTable(WITHHELD),
     EncryptedTable(FINDINGS),

@@ -11,13 +11,16 @@ from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Protocol
 
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
-from configdb_sync.infrastructure.web.requests import Environ
+from configdb_sync.infrastructure.web.requests import Environ, decode_header
 
 MAX_CACHE_ENTRIES = 10_000
 """The maximum number of entries in each cache of clients or tokens."""
 _AUTHORIZATION_SEPARATOR = re.compile(r", *(?=\w+ )")
 METRICS_ROLE = "metrics_reader"
 """A role that may only read the metrics."""
+
+
+AUTHOR_HEADER = "X-Configdb-Author"
 
 
 @dataclass(frozen=True)
@@ -42,6 +45,10 @@ class Caller:
     project: str | None = None
     tenant: str | None = None
     issued_at: float = field(default=0.0, compare=False)
+
+    def get_author(self, environ: Environ) -> str:
+        """Return whom to record for a write. A shared token names nobody, so its holder may send a name."""
+        return (self.user_id is None and decode_header(environ, AUTHOR_HEADER)) or self.name
 
 
 ANONYMOUS = Caller("nobody")

@@ -297,3 +297,24 @@ def _describe_json_error(error: ValueError) -> str:
         return f"an object has the key {quote_value(error.key)} more than once"
     text = str(error)
     return "a number has too many digits" if "integer string conversion" in text else text[:200]
+
+
+def decode_header(environ: Environ, header_name: str, max_length: int = 255) -> str | None:
+    """Decode a percent-encoded header, or return None if it is missing or empty.
+
+    Raises ``HTTPError`` 400 if it is malformed, contains control characters or is longer than ``max_length``.
+    """
+    encoded_text = environ.get(f"HTTP_{header_name.upper().replace('-', '_')}")
+    if not encoded_text:
+        return None
+    if INVALID_ESCAPE.search(encoded_text):
+        raise http_error(400, f"the header {header_name} must be percent-encoded UTF-8")
+    try:
+        text = unquote_to_bytes(encoded_text.encode("latin-1")).decode("utf-8")
+    except UnicodeError:
+        raise http_error(400, f"the header {header_name} must be percent-encoded UTF-8") from None
+    if len(text) > max_length:
+        raise http_error(400, f"the header {header_name} has {len(text)} characters; the limit is {max_length}")
+    if any(ord(character) < 32 and character not in "\n\t" for character in text):
+        raise http_error(400, f"the header {header_name} must not contain control characters")
+    return text.strip() or None

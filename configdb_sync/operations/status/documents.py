@@ -1,6 +1,7 @@
 """The interface through which the status queries read from ConfigDB."""
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from typing import Protocol
 
 from configdb_sync.basics.common.masking import Masker
@@ -10,6 +11,7 @@ from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.overrides.report.results import OverrideStatus
 from configdb_sync.core.overrides.tracking.states import KeyState
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern
@@ -25,6 +27,9 @@ class DocumentReader(Protocol):
 
     def resolve(self, address: DocumentAddress) -> DocumentAddress:
         """Resolve the node name in an address."""
+
+    def open_view(self, environment_id: int) -> AbstractContextManager[OverrideView]:
+        """Return read access to an environment's overrides."""
 
     def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
         """Return a masker that hides the secrets stored in the documents at the given level."""

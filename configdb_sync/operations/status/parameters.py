@@ -36,6 +36,12 @@ class FindQuery(SearchQuery, frozen=True, kw_only=True):
     value: Text | None = None
 
 
+class HistoryQuery(PageQuery, frozen=True, kw_only=True):
+    """Query parameters for the history. ``key`` selects the changes to a key, its parents and the keys inside it."""
+
+    key: Text | None = None
+
+
 class OverridesQuery(SearchQuery, frozen=True, kw_only=True):
     """Query parameters for the override list. ``expiring`` is a duration, such as ``7d``."""
 

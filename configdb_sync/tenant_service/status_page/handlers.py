@@ -7,13 +7,23 @@ from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.operations.status.parameters import (
     DocumentQuery,
     FindQuery,
+    HistoryQuery,
     LookupQuery,
     MatrixQuery,
     OverridesQuery,
     SearchQuery,
 )
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.views import documents, environments, findings, matrix, nodes, overrides, runs
+from configdb_sync.operations.status.views import (
+    documents,
+    environments,
+    findings,
+    history,
+    matrix,
+    nodes,
+    overrides,
+    runs,
+)
 from configdb_sync.operations.status.views.search import search_environment
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
 from configdb_sync.tenant_service.messages import respond_with_view
@@ -50,6 +60,12 @@ def search(request: Request[FindQuery]) -> ApiResponse:
     """Search the names, roles and settings of all nodes. Secret values are not searched."""
     reader = open_status_reader(request)
     return respond_with_view(request, search_environment(reader, request.environment, request.query))
+
+
+def list_key_changes(request: Request[HistoryQuery]) -> ApiResponse:
+    """List the changes to a key or to all keys, by rules, by Fuel and by manual edits. Secrets are masked."""
+    reader = open_status_reader(request)
+    return respond_with_view(request, history.list_key_changes(reader, request.environment, request.query))
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:

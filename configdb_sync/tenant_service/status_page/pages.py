@@ -17,6 +17,7 @@ from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.operations.status.parameters import (
     DocumentQuery,
     FindQuery,
+    HistoryQuery,
     LookupQuery,
     MatrixQuery,
     OverridesQuery,
@@ -24,7 +25,16 @@ from configdb_sync.operations.status.parameters import (
 )
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import ROOT_URL, SIGN_IN_URL, Links, Navigation, build_navigation
-from configdb_sync.operations.status.views import documents, environments, findings, matrix, nodes, overrides, runs
+from configdb_sync.operations.status.views import (
+    documents,
+    environments,
+    findings,
+    history,
+    matrix,
+    nodes,
+    overrides,
+    runs,
+)
 from configdb_sync.operations.status.views.search import search_environment
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.handlers import read_audit_page, read_tenant_page
@@ -190,6 +200,12 @@ def search(request: Request[FindQuery]) -> ApiResponse:
     """Render the search form, with the matching nodes and keys."""
     view = search_environment(open_status_reader(request), request.environment, request.query)
     return _render_page(request, "search.html", view, view.keys_next)
+
+
+def list_key_changes(request: Request[HistoryQuery]) -> ApiResponse:
+    """Render the changes to a key or to all keys."""
+    view = history.list_key_changes(open_status_reader(request), request.environment, request.query)
+    return _render_page(request, "history.html", view, view.entries_next)
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from configdb_sync.basics.common.names import RENDERED_HEADER
 from configdb_sync.configdb.server import messages, routes
+from configdb_sync.infrastructure.web.access import AUTHOR_HEADER
 
 DOCS = Path(__file__).resolve().parents[3] / "docs/reference"
 
@@ -27,7 +28,7 @@ def test_every_endpoint_is_documented() -> None:
 def test_every_header_is_documented() -> None:
     text = (DOCS / "configdb-api.md").read_text("utf-8")
     for name in (
-        messages.AUTHOR_HEADER,
+        AUTHOR_HEADER,
         messages.RUN_HEADER,
         messages.COMMENT_HEADER,
         RENDERED_HEADER,

@@ -17,6 +17,7 @@ from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange, BlockChange, Change
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
+from configdb_sync.core.overrides.report.changed_keys import add_key_changes
 from configdb_sync.core.overrides.store import archive
 from configdb_sync.core.overrides.store.archive import HistoryArchive
 from configdb_sync.core.overrides.store.purge import purge_rules
@@ -230,7 +231,8 @@ def test_keys_that_are_secrets_are_masked(*, is_archived: bool) -> None:
 def test_change_concerns_overlapping_keys(changed_key: str, key: str, *, expected: bool) -> None:
     change = build_change(added=(build_rule(changed_key, 1),))
     variants = (change, replace(change, added=(), removed=change.added), ArchivedChange.from_change(change))
-    assert [variant.concerns(parse_key(key)) for variant in variants] == [expected] * 3
+    described = [add_key_changes(variant, Masker(b""), ()).key_changes for variant in variants]
+    assert [item.concerns(parse_key(key)) for (item,) in described] == [expected] * 3
 
 
 def test_accepted_conditional_write_is_not_read_back(storage: OverrideStorage, monkeypatch: pytest.MonkeyPatch) -> None:

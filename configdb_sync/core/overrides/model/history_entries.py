@@ -3,19 +3,20 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, dumps
 from configdb_sync.basics.common.names import LevelPath, format_level_path
-from configdb_sync.basics.hiera.keys import KeyPath, format_key, get_option_title
-from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
+from configdb_sync.core.overrides.model.key_changes import KeyChange
 from configdb_sync.core.overrides.model.ledger import compute_digest
+from configdb_sync.core.overrides.model.packing import pack, unpack
 from configdb_sync.core.overrides.model.rules import Rule, Scope, Timestamp
 
 MAX_HISTORY = 30
-"""The number of changes in the rules document, which are kept with their values and can be undone."""
+"""The number of changes in the rules document, which can be undone."""
 
 
 MAX_HISTORY_BYTES = 4 << 20
@@ -25,7 +26,7 @@ _MIN_VALUE_BYTES = 12
 
 
 MAX_KEPT_CHANGES = 1000
-"""The number of changes that are kept without their values. See the ``archive`` module.
+"""The number of changes that are kept, and the number of uploads. See the ``archive`` module.
 
 None of these numbers is configurable, because all masters and users share the history.
 """
@@ -73,6 +74,7 @@ class Change:
         revision: The revision of the rules that the change created.
         action: The operation, such as ``set`` or ``apply``.
         blocks: The command's changes to values.
+        packed_keys: The ``key_changes``. Every sync reads the recent changes, but needs none of this.
     """
 
     revision: int
@@ -83,6 +85,16 @@ class Change:
     removed: tuple[Rule, ...] = ()
     added: tuple[Rule, ...] = ()
     blocks: tuple[BlockChange, ...] = ()
+    packed_keys: str = field(default="", repr=False, compare=False)
+
+    @cached_property
+    def key_changes(self) -> Sequence[KeyChange] | None:
+        """The values of each key before and after the change, or None if they have not been recorded."""
+        return unpack(self.packed_keys, list[KeyChange])
+
+    def with_key_changes(self, key_changes: Iterable[KeyChange]) -> Self:
+        """Return a copy with these ``key_changes``."""
+        return replace(self, packed_keys=pack(key_changes))
 
     @property
     def changed_rules(self) -> Sequence[Rule | ArchivedRule]:
@@ -109,14 +121,6 @@ class Change:
         """Return whether the change set or removed a rule with the same scope and key as a leaf."""
         rules = self.split(lambda rule: rule.leaves).changed_rules
         return any(changed.scope == leaf.scope and changed.key in {leaf.key, leaf.parent} for changed in rules)
-
-    def concerns(self, key: KeyPath) -> bool:
-        """Return whether the change concerns a key, one of its parents or a key inside it.
-
-        A service option includes its ``ensure`` and ``secret`` parameters.
-        """
-        path = key[:-1] if get_option_title(key) else key
-        return any(is_overlapping(changed_key, path) for changed_key in self.keys)
 
     @cached_property
     def takeovers(self) -> Mapping[Rule, Rule]:
@@ -169,7 +173,7 @@ class ArchivedRule:
 class ArchivedChange(Change):
     """A history entry that is too old to be undone.
 
-    The values of its rules are no longer kept, so ``rules`` replaces ``added`` and ``removed``, which are empty.
+    ``rules`` replaces ``added`` and ``removed``, which are empty. Only ``key_changes`` has values.
     """
 
     rules: tuple[ArchivedRule, ...] = ()
@@ -195,6 +199,7 @@ class ArchivedChange(Change):
             time=change.time,
             reason=change.reason,
             blocks=change.blocks,
+            packed_keys=change.packed_keys,
             rules=tuple(rules),
         )
 

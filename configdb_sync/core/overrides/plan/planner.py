@@ -26,6 +26,7 @@ from configdb_sync.core.overrides.plan.preview import (
 from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render
+from configdb_sync.core.overrides.report.changed_keys import add_key_changes
 from configdb_sync.core.overrides.report.debug_log import log_rule_outcomes
 from configdb_sync.core.overrides.report.results import ChangeResult
 from configdb_sync.core.overrides.report.rule_readers import (
@@ -200,14 +201,19 @@ class ChangePlanner(OverrideView):
 
         reported_ids = {rule.id for rule in (*requested, *change.added)}
         reported = [shown for rule in rule_set.rules if rule.id in reported_ids for shown in rule.shown]
+        preview = self._preview(request, rule_set, reported, stored_data, node_data)
+        nodes = [data.node for data in node_data]
+        if is_changed:
+            change = add_key_changes(change, preview.masker, nodes, preview.value_changes)
+            rule_set = replace(rule_set, history=(*rule_set.history[:-1], change))
         result = replace(
-            self._preview(request, rule_set, reported, stored_data, node_data),
+            preview,
             change=change if is_changed else None,
             replaced_damaged=is_damaged,
             node_ids=frozenset(node.id for node in self.select_nodes([*edited, *current.unfinished])),
             failures=held.failures if held else (),
         )
-        return Plan(rule_set, stored_data, adoption, self._add_readers(result, [data.node for data in node_data]), held)
+        return Plan(rule_set, stored_data, adoption, self._add_readers(result, nodes), held)
 
     def _validate(
         self, proposals: Sequence[Proposal], current: RuleSet, node_data: Sequence[NodeData]

@@ -1,4 +1,4 @@
-"""Keep the author, time, reason and keys of the changes that no longer fit in the rules document.
+"""Keep the changes that no longer fit in the rules document.
 
 Every sync reads the rules document, so that document holds only the recent changes. The older changes are in the
 *archive*, which is the environment's values document of the reserved ``bookkeeping-history`` data source. The archive
@@ -9,19 +9,18 @@ A batch is written before the rules document drops its changes, and becomes vali
 writes therefore neither loses nor repeats a change, and new rules never inherit the archive of lost or deleted rules.
 """
 
-import base64
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-import msgspec
-
-from configdb_sync.basics.common.jsonvalues import Document, Json, compress_json, decompress_json, dumps
+from configdb_sync.basics.common.jsonvalues import Document, Json, dumps
 from configdb_sync.basics.common.names import HISTORY_DATA_SOURCE, PURGE_COMMENT, format_extra_component_name
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import VALUES, DocumentAddress
+from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.model.history_entries import MAX_KEPT_CHANGES, ArchivedChange
+from configdb_sync.core.overrides.model.packing import pack, unpack
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.errors import ConfigDBError
 
@@ -30,7 +29,7 @@ _LOG = logging.getLogger(__name__)
 _MAX_CHARS = 32 << 20
 """The maximum size of the archive, which is half of the largest request that the embedded server accepts by default.
 
-A typical change takes about 100 characters. A change of a different block on each of 1,000 nodes takes 30,000.
+A typical change takes about 300 characters. A change of a different block on each of 1,000 nodes takes 30,000.
 """
 
 
@@ -134,16 +133,12 @@ def _keep_newest(batches: dict[int, Json], revision: int) -> dict[str, Json]:
 
 
 def _pack(batch: Iterable[ArchivedChange]) -> Json:
-    """Compress a batch into one string, which later writes can copy without parsing the changes."""
-    body = compress_json({"changes": msgspec.to_builtins(list(batch))})
-    return {"packed": base64.b64encode(body).decode("ascii")}
+    return {"packed": pack(batch)}
 
 
 def _unpack(first_revision: int, stored: Json) -> list[ArchivedChange]:
-    """Return the changes in a batch, oldest first. A damaged batch is skipped, so that the others remain readable."""
-    try:
-        body = decompress_json(base64.b64decode(stored["packed"]))
-        return msgspec.convert(body["changes"], list[ArchivedChange])
-    except LookupError, TypeError, ValueError, msgspec.ValidationError:
+    """Return the changes in a batch, oldest first. A damaged batch is skipped."""
+    batch = unpack(str(get_value(stored, ("packed",))), list[ArchivedChange])
+    if batch is None:
         _LOG.warning("skipped a damaged part of the history in ConfigDB, which starts at change %d", first_revision)
-        return []
+    return batch or []

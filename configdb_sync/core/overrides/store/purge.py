@@ -11,9 +11,11 @@ from datetime import datetime
 from functools import partial
 
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
+from configdb_sync.core.inventory.keys import overlaps_any
 from configdb_sync.core.overrides.model.failures import ChangedValue
 from configdb_sync.core.overrides.model.history_entries import PURGE_ACTION, ArchivedChange, ArchivedRule, Change
 from configdb_sync.core.overrides.model.holds import Copies
+from configdb_sync.core.overrides.model.key_changes import drop_sources
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.render.rendering import find_target_sources
@@ -81,7 +83,7 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
             change, removed=drop_purged(change.removed), added=drop_purged(change.added), blocks=blocks
         )
         if stripped_change.removed or stripped_change.added or blocks or stripped_change == change:
-            history.append(stripped_change)
+            history.append(_drop_key_changes(stripped_change, change, sources))
 
     def drop_purged_values(values: Iterable[ChangedValue]) -> tuple[ChangedValue, ...]:
         # The labels contain the values.
@@ -122,7 +124,18 @@ def _strip_archived_changes(
         rules = tuple(rule for rule in change.rules if rule not in purged_rules)
         blocks = tuple(block for block in change.blocks if block.data_source not in sources)
         if rules or blocks or not change.keys:
-            yield replace(change, rules=rules, blocks=blocks)
+            yield _drop_key_changes(replace(change, rules=rules, blocks=blocks), change, sources)
+
+
+def _drop_key_changes[C: Change](stripped: C, original: Change, sources: AbstractSet[str]) -> C:
+    """Return ``stripped`` without the values in ``sources``, and without those of the rules that it has lost."""
+    if original.key_changes is None:
+        return stripped
+    lost_keys = set(original.keys).difference(stripped.keys)
+    kept = drop_sources(original.key_changes, sources)
+    return stripped.with_key_changes(
+        item for item in kept if item.data_sources or not overlaps_any(item.key, lost_keys)
+    )
 
 
 def _select_purged_rules(storage: OverrideStorage, rules: set[Rule], sources: AbstractSet[str]) -> set[Rule]:

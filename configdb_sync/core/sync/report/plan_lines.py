@@ -8,7 +8,7 @@ from configdb_sync.basics.common.wording import format_count, group_by_line, san
 from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.options.service_options import describe_ensure_change
 from configdb_sync.core.overrides.report.warnings import OverrideWarning
-from configdb_sync.core.sync.diff import LeafChange
+from configdb_sync.core.sync.diff import LeafChange, fold_subtrees
 from configdb_sync.core.sync.plan import DocumentChange, FileAction, NodePlan
 
 RENDER_ACTION = "update the overrides in ConfigDB"
@@ -40,10 +40,10 @@ def describe_document_change(
     if change.uploads_values and change.is_first_upload:
         yield change.data_source, f"{upload_verb} {format_count(count, 'key')} (first upload)", ()
     elif change.uploads_values:
-        origin = " from the node" if change.node_changes else ""
-        yield change.data_source, f"{upload_verb} {format_count(count, 'change')}{origin}", change.value_changes
+        origin, leaves = " from the node" if change.node_changes else "", fold_subtrees(change.value_changes)
+        yield change.data_source, f"{upload_verb} {format_count(count, 'change')}{origin}", leaves
     if change.file_action is not FileAction.NONE:
-        yield change.path, write_verbs[change.file_action], change.file_changes
+        yield change.path, write_verbs[change.file_action], fold_subtrees(change.file_changes)
 
 
 def format_new_data_sources(
@@ -109,16 +109,16 @@ class ChangeGroup:
     def add(self, node_id: str, changes: Iterable[LeafChange]) -> None:
         """Add a node with its changes."""
         self.nodes.append(node_id)
-        for text in dict.fromkeys(format_leaf_change(change, node_id) for change in changes):
+        for text in dict.fromkeys(format_leaf_change(change, node_id) for change in fold_subtrees(changes)):
             self.changes.setdefault(text, []).append(node_id)
 
     @property
     def ranked_changes(self) -> list[tuple[str, list[str]]]:
-        """The ``(change, node IDs)`` pairs, with the most common change first.
+        """The ``(change, node IDs)`` pairs, with changed values first, and then the most common changes.
 
         The ID list is empty if the change applies to every node in the group.
         """
-        changes = sorted(self.changes.items(), key=lambda change: -len(change[1]))
+        changes = sorted(self.changes.items(), key=lambda change: (not change[0].startswith("~"), -len(change[1])))
         return [(text, [] if len(node_ids) == len(self.nodes) else node_ids) for text, node_ids in changes]
 
 

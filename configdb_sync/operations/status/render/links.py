@@ -67,7 +67,8 @@ def build_navigation(environment_id: int | None, name: str | None = None) -> Nav
     if environment_id is None:
         return Navigation(site)
     url = Links().environment(environment_id)
-    urls = {"Nodes": url} | {label: f"{url}/{label.lower()}" for label in ("Overrides", "Findings", "Runs", "Lookup")}
+    labels = ("Overrides", "Findings", "History", "Runs", "Lookup")
+    urls = {"Nodes": url} | {label: f"{url}/{label.lower()}" for label in labels}
     return Navigation(site, urls, format_environment_title(environment_id, name), f"{url}/search")
 
 

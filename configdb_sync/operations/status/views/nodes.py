@@ -1,14 +1,12 @@
 """One node with its files, overrides, findings and recent changes, and the lookup of a key on a node."""
 
-from collections.abc import Iterable
 from datetime import datetime
-from itertools import islice
+from itertools import chain, islice
 
 import msgspec
 
-from configdb_sync.configdb.client.model import DocumentAddress
+from configdb_sync.core.history.entries import KeyEntry
 from configdb_sync.core.inventory.nodes import Node
-from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.infrastructure.store.sync_states import NodeRow
@@ -18,13 +16,8 @@ from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.file_states import list_deployments
 from configdb_sync.operations.status.parameters import LookupQuery
 from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.views.history import MAX_RECENT_ENTRIES, iter_key_entries
 from configdb_sync.operations.status.views.matrix import MatrixRow, NodeProblemItem, read_files
-from configdb_sync.operations.status.views.node_changes import (
-    MAX_CHANGES,
-    NodeChangeItem,
-    iter_document_changes,
-    iter_rule_changes,
-)
 from configdb_sync.operations.status.views.overrides import (
     OverrideItem,
     RemovedOverrideItem,
@@ -65,7 +58,7 @@ class NodeView(NodeItem, kw_only=True):
     removed: list[RemovedOverrideItem]
     findings: list[StoredFinding]
     uploaded_edits: list[StoredFinding]
-    changes: list[NodeChangeItem]
+    changes: list[KeyEntry]
 
 
 class LookupView(Explanation, frozen=True, kw_only=True):
@@ -91,7 +84,8 @@ def get_node(reader: StatusReader, environment_id: int, node_id: str) -> NodeVie
     if node is not None:
         statuses = reader.documents.list_overrides(environment_id, expiring=None, node=node_id)
         overrides = [build_override_item(status, owners) for status in statuses if status.nodes]
-        changes = _list_node_changes(reader, environment_id, node, file_items)
+        entries = chain.from_iterable(iter_key_entries(reader, environment_id))
+        changes = list(islice((entry for entry in entries if node_id in entry.nodes), MAX_RECENT_ENTRIES))
     findings = [finding for finding in reader.history.findings.list_open(environment_id) if finding.node == node_id]
     edits = overview.list_uploaded_edits(reader.history.findings, environment_id)
     return NodeView(
@@ -125,22 +119,3 @@ def build_node_item(row: NodeRow | MatrixRow, node: Node | None) -> NodeItem:
     if node is None:
         return NodeItem(node=row.node, fqdn=row.fqdn, name=None, roles=())
     return NodeItem(node=row.node, fqdn=row.fqdn, name=node.name, roles=node.roles)
-
-
-def _list_node_changes(
-    reader: StatusReader, environment_id: int, node: Node, files: Iterable[NodeFileItem]
-) -> list[NodeChangeItem]:
-    """Return a node's newest changes."""
-    documents = reader.documents
-    storage = OverrideStorage.open(documents.get_client(), environment_id)
-    masker = documents.load_masker(environment_id, node.levels)
-    addresses = [
-        DocumentAddress(environment_id, node.levels, file.data_source, storage.definitions[file.data_source])
-        for file in files
-        if file.data_source in storage.definitions
-    ]
-    changes = [
-        *islice(iter_rule_changes(storage.read_rules(), node, masker), MAX_CHANGES),
-        *iter_document_changes(storage.client, addresses, masker),
-    ]
-    return sorted(changes, key=lambda change: change.time, reverse=True)[:MAX_CHANGES]

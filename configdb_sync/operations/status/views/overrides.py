@@ -3,22 +3,19 @@
 import contextlib
 import json
 from collections.abc import Iterable, Mapping, Sequence
-from datetime import datetime
+from itertools import chain, islice
 
 import msgspec
 
-from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.wording import format_count
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.configdb.client.model import OVERRIDES
-from configdb_sync.core.overrides.model.history_entries import Change
+from configdb_sync.core.history.entries import KeyEntry
 from configdb_sync.core.overrides.report.results import OverrideOutput, OverrideStatus
-from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.errors import NotFoundError
 from configdb_sync.operations.status.lists import any_field_contains, build_next_page_url, format_marker, paginate
 from configdb_sync.operations.status.parameters import OverridesQuery
 from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.views.history import MAX_RECENT_ENTRIES, iter_key_entries
 from configdb_sync.operations.status.views.matrix import EnvironmentFiles, read_files
 from configdb_sync.tenants.queries import SourceOwner
 from configdb_sync.tenants.representations import Body, Count
@@ -43,19 +40,6 @@ class RemovedOverrideItem(Body, kw_only=True):
     unknown_nodes: list[str]
 
 
-class OverrideChangeItem(Body, kw_only=True):
-    """An entry in the override history, with a description of each override that changed.
-
-    ``number`` identifies the entry in the ``history`` command.
-    """
-
-    number: Count
-    time: datetime
-    author: str
-    reason: str | None
-    descriptions: list[str]
-
-
 class OverridePage(Body, kw_only=True):
     """A page of overrides, with the recent override history (newest first). The total includes all pages."""
 
@@ -63,7 +47,7 @@ class OverridePage(Body, kw_only=True):
     count: Count
     overrides: list[OverrideItem]
     removed: list[RemovedOverrideItem]
-    changes: list[OverrideChangeItem]
+    changes: list[KeyEntry]
     overrides_next: str | None
 
 
@@ -79,8 +63,8 @@ def list_overrides(reader: StatusReader, environment_id: int, query: OverridesQu
     changes = []
     with contextlib.suppress(NotFoundError):
         statuses = reader.documents.list_overrides(environment_id, expiring=query.expiring or None)
-        history = OverrideStorage.open(reader.documents.get_client(), environment_id).read_rules().history
-        changes = _build_change_items(history, reader.documents.load_masker(environment_id, ()))
+        entries = chain.from_iterable(iter_key_entries(reader, environment_id))
+        changes = list(islice((entry for entry in entries if entry.applies_to), MAX_RECENT_ENTRIES))
     overrides = _filter_overrides(
         (build_override_item(status, owners) for status in statuses),
         query,
@@ -155,34 +139,3 @@ def _filter_overrides(overrides: Iterable[OverrideItem], query: OverridesQuery) 
 def _matches_removed_override(item: RemovedOverrideItem, query: OverridesQuery) -> bool:
     """Return whether a removed override should be listed on the requested page."""
     return not (query.only or query.expiring or query.marker) and any_field_contains([format_key(item.key)], query.text)
-
-
-def _build_change_items(history: Sequence[Change], masker: Masker) -> list[OverrideChangeItem]:
-    """Return the change history of the rules and raw overrides, newest first. Values are omitted."""
-    items = []
-    for entry in reversed(history):
-        change = entry.shown
-        old_rules, new_rules = ({rule.id: rule for rule in rules} for rules in (change.removed, change.added))
-        descriptions = []
-        for rule in (old_rules | new_rules).values():
-            if rule.id not in new_rules:
-                verb = "unset"
-            elif rule.id in old_rules:
-                verb = "changed"
-            else:
-                verb = "set"
-            descriptions.append(f"{verb} {format_key(masker.mask_path(rule.key))} for {rule.scope}")
-        descriptions += [f"changed {block}" for block in change.blocks if block.kind == OVERRIDES]
-        if entry.takeovers:
-            descriptions.append(f"took over {format_count(len(entry.takeovers), 'rule')}")
-        if descriptions:
-            items.append(
-                OverrideChangeItem(
-                    number=change.revision,
-                    time=change.time,
-                    author=change.author,
-                    reason=change.reason,
-                    descriptions=descriptions,
-                )
-            )
-    return items

@@ -32,7 +32,13 @@ _LOCATION = re.compile(r"(?<!\S)(\w+:)?/\S+|\bnode[- ][0-9]+|\breq-[\w-]+")
 
 
 def upgrade() -> None:
-    """Add the columns, and convert the existing rows."""
+    """Add the columns and the history of uploads, and convert the existing rows."""
+    op.create_table(
+        "uploads",
+        sa.Column("environment", sa.Integer, primary_key=True),
+        sa.Column("number", sa.BigInteger, primary_key=True, autoincrement=False),
+        sa.Column("body", sa.LargeBinary, nullable=False),
+    )
     for column in ("file", "error_kind"):
         op.add_column("open_problems", sa.Column(column, sa.Text))
     op.add_column("watch_rounds", sa.Column("overdue_at", sa.Double))

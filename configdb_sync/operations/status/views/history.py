@@ -1,0 +1,48 @@
+"""The changes to an environment's keys."""
+
+from collections.abc import Iterator
+from itertools import dropwhile, islice
+
+from configdb_sync.core.history.entries import KeyEntry, iter_change_entries
+from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.infrastructure.store.uploads import UploadStore
+from configdb_sync.operations.status.lists import build_next_page_url
+from configdb_sync.operations.status.parameters import HistoryQuery
+from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.tenants.queries import build_page
+from configdb_sync.tenants.representations import Body
+
+MAX_RECENT_ENTRIES = 30
+"""The number of entries that the pages about a node and about the overrides show."""
+
+
+class KeyHistoryPage(Body, kw_only=True):
+    """A page of key changes, newest first."""
+
+    entries: list[KeyEntry]
+    entries_next: str | None
+
+
+def list_key_changes(reader: StatusReader, environment_id: int, query: HistoryQuery) -> KeyHistoryPage:
+    """Return a page of the changes to a key, or to all keys."""
+    reader.check_environment_exists(environment_id)
+    marked = (
+        (f"{entry.id}.{entry.kind}.{index}", entry)
+        for entries in iter_key_entries(reader, environment_id, query.key)
+        for index, entry in enumerate(entries)
+    )
+    remaining = islice(dropwhile(lambda item: item[0] != query.marker, marked), 1, None) if query.marker else marked
+    limit = reader.limits.select_page_size(query.limit)
+    page = build_page(list(islice(remaining, limit + 1)), limit, lambda item: item[0])
+    return KeyHistoryPage(
+        entries=[entry for _, entry in page.items],
+        entries_next=build_next_page_url(environment_id, "history", query, page.marker),
+    )
+
+
+def iter_key_entries(reader: StatusReader, environment_id: int, key: str | None = None) -> Iterator[list[KeyEntry]]:
+    """Yield the key entries of each change and upload, newest first."""
+    with reader.documents.open_view(environment_id) as view:
+        uploads = UploadStore(reader.history.database, environment_id)
+        for entry in iter_change_entries(view, uploads, parse_key(key) if key else None):
+            yield entry.key_entries
