@@ -33,6 +33,7 @@ lazy from configdb_sync.core.deploy.report import (
 )
 lazy from configdb_sync.core.deploy.verify.health import HealthWait
 lazy from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, KeyEntry, Log, RunDetails
+lazy from configdb_sync.core.history.erasure import Erasure
 lazy from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
 lazy from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
 lazy from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
@@ -110,6 +111,7 @@ __all__ = [
     "DeploymentState",
     "Environment",
     "EnvironmentSummary",
+    "Erasure",
     "ExitCode",
     "Explanation",
     "ExportResult",

@@ -5,7 +5,7 @@ Each method imports its implementation lazily, so that a lookup, for example, do
 
 import threading
 from collections.abc import Callable, Collection
-from contextlib import AbstractContextManager, ExitStack, nullcontext
+from contextlib import AbstractContextManager, ExitStack, closing, nullcontext
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from functools import partial
@@ -36,6 +36,7 @@ lazy from configdb_sync.api.nodes import EnvironmentNodes
 lazy from configdb_sync.api.overrides import Overrides
 lazy from configdb_sync.api.wiring import rollout, runs
 lazy from configdb_sync.api.wiring.option_inspection import OptionChecker
+lazy from configdb_sync.api.wiring.override_access import open_view
 lazy from configdb_sync.api.wiring.readers import load_reader_map
 lazy from configdb_sync.api.wiring.runs import SyncJob
 lazy from configdb_sync.api.wiring.sources import find_last_source
@@ -432,7 +433,7 @@ class Environment:
         Args:
             pattern: A glob pattern that may match any part of a key's dotted path.
             value: Return only the keys whose value matches this glob pattern.
-            exact: Treat ``value`` as a literal value instead of a glob pattern.
+            exact: Treat ``value`` as a literal text, such as a secret, and find it inside longer values too.
             node, role: Search only these nodes or roles. By default, all nodes are searched.
             show_secrets: Show secrets in the result, and let glob patterns match them. By default, a search by
                 ``value`` finds a secret only if you pass the exact secret.
@@ -455,10 +456,16 @@ class Environment:
         role: Names | None = None,
         show_secrets: bool = False,
     ) -> SearchResult[StoredKey]:
-        """Like ``find``, but return the levels at which each key is stored as a value or as an override."""
+        """Like ``find``, but return the levels at which each key is stored as a value or as an override.
+
+        With ``exact``, the earlier versions, the history and the state database are searched too.
+        """
         parsed_pattern = parse_pattern(pattern, value, exact=exact)
         with _open_nodes(self, node, role, show_secrets=show_secrets) as nodes:
-            return nodes.find_stored(parsed_pattern)
+            if not parsed_pattern.spellings:
+                return nodes.find_stored(parsed_pattern)
+            with open_view(self.session, self.id) as view, closing(self.session.open_database()) as database:
+                return nodes.find_secret(parsed_pattern, view, database)
 
     def compare(
         self,

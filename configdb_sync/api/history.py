@@ -32,6 +32,8 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.store.runs import RunNode, RunStore, StoredRun
 from configdb_sync.infrastructure.store.uploads import UploadStore
+lazy from configdb_sync.api.wiring.erasure import erase_earlier_values, preview_erasure
+lazy from configdb_sync.core.history.erasure import Erasure
 
 __all__ = ["LAST", "DocumentHistory", "History", "RunNode", "StoredRun"]
 
@@ -150,6 +152,22 @@ class History:
         session = self.session.for_environment(environment_id)
         with open_editor(session, environment_id, dry_run=dry_run) as editor:
             return undo_change(RawEditor(editor), revision, reason=reason)
+
+    def erase(self, key: str | Sequence[str], *, reason: str | None = None, dry_run: bool = False) -> Erasure:
+        """Erase a key's earlier values, and their copies under other keys. The current values are kept.
+
+        Check ``remaining`` in the result, which lists the places that still need an earlier value.
+
+        Raises:
+            BusyError: A sync or a rollout is running.
+            SettingsError: A rollout is unfinished.
+            ConfigDBError: A request to ConfigDB failed. It is safe to call the method again.
+        """
+        environment_id = self.get_default_environment_id()
+        session = self.session.for_environment(environment_id)
+        if dry_run:
+            return preview_erasure(session, environment_id, parse_key(key))
+        return erase_earlier_values(session, environment_id, parse_key(key), reason)
 
     def document(self, data_source: str, *, level: Level = None, values: bool = False) -> DocumentHistory:
         """Return the version history of one ConfigDB document, including versions written by other tools.

@@ -24,6 +24,7 @@ from configdb_sync.cli.history_output import (
     VersionDiffOutput,
     VersionListOutput,
     show_details,
+    show_erasure,
     show_log,
     show_version_diff,
     show_versions,
@@ -36,8 +37,10 @@ from configdb_sync.cli.options import (
     level_option,
     reason_option,
     with_session,
+    yes_option,
 )
-from configdb_sync.cli.override_flags import WRITE_SETTINGS, with_sync
+from configdb_sync.cli.output import ask_for_confirmation
+from configdb_sync.cli.override_flags import WRITE_SETTINGS, dry_run_option, with_sync
 from configdb_sync.cli.override_output import show_change_and_sync, show_raw_change
 from configdb_sync.cli.tables import TableOutput, table_options
 from configdb_sync.errors import SettingsError
@@ -94,6 +97,10 @@ def history() -> None:
 )
 @click.option("--since", metavar="TIME", help="Show only entries since this time, such as 12h, 7d or 2027-03-01.")
 @key_option("Show the changes to this key, its parents or its subkeys, including those by Fuel and by hand.")
+@click.option("--erase", is_flag=True, help="Erase the earlier values of --key from everything that is stored.")
+@reason_option
+@dry_run_option
+@yes_option
 @table_options(HistoryOutput | KeyHistoryOutput | VersionListOutput, ENTRY_TABLE, KEY_TABLE, VERSION_TABLE)
 def list_entries(
     env_history: History,
@@ -102,21 +109,44 @@ def list_entries(
     limit: int | None,
     since: str | None,
     key: str | None,
+    erase: bool,
     output: TableOutput,
-) -> None:
+    **erase_options: Any,
+) -> ExitCode | None:
     """List sync runs and changes, newest first.
 
     With --data-source, lists the versions of that document instead, with the author, time, run and reason of each.
+
+    With --key and --erase, erases the key's earlier values, such as an old password, after asking for confirmation.
     """
+    if erase:
+        if key is None or document or since or limit or not output.is_text:
+            raise SettingsError(
+                "--erase applies to all earlier values of one key", hint="give --key, and no other filter or format"
+            )
+        return _erase(env_history, key, **erase_options)
+    if any(erase_options.values()):
+        raise SettingsError("--reason, --dry-run and --yes apply only to --erase", hint="omit them")
     if document is None:
         show_log(env_history.list(limit=limit, since=since, key=key), output, by_key=key is not None)
-        return
+        return None
     if since is not None:
         raise SettingsError("--since does not apply to a document's versions", hint="use --limit")
     if key is not None:
         raise SettingsError("--key does not apply to a document's versions", hint="omit --data-source")
     address, versions = document.list()
     show_versions(address, document.kind, versions[:limit], output)
+    return None
+
+
+def _erase(env_history: History, key: str, *, reason: str | None, dry_run: bool, yes: bool) -> ExitCode:
+    if dry_run or not yes:
+        show_erasure(env_history.erase(key, dry_run=True), "To erase")
+        if dry_run or not ask_for_confirmation("Erase these values for good?", yes=yes):
+            return ExitCode.OK
+    result = env_history.erase(key, reason=reason)
+    show_erasure(result, "Erased")
+    return ExitCode.PARTIAL if result.remaining else ExitCode.OK
 
 
 @history.command("show", example="configdb-sync history show last --env 1")

@@ -35,6 +35,8 @@ from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.report.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
+lazy from configdb_sync.core.history.erasure import Erasure
+lazy from configdb_sync.core.sync.cleanup.stored_data import OUT_OF_REACH
 
 _REMOVING_ACTIONS = frozenset({"unset", "config del", "config rm-override"})
 
@@ -212,6 +214,17 @@ def show_log(log: Log, output: TableOutput, *, by_key: bool) -> None:
     if len({row.environment for row in result.entries}) == 1:
         table = replace(table, default_columns=[column for column in table.default_columns if column != "environment"])
     replace(output, table=table).show(result, empty_message="There are no matching runs or changes.")
+
+
+def show_erasure(erasure: Erasure, verb: str) -> None:
+    """Print what is erased, and what is left."""
+    places = ", ".join(f"{place}: {count}" for place, count in erasure.counts.items())
+    lines = [f"{verb}: {format_count(len(erasure.values.leaves), 'earlier value')}{places and f' ({places})'}."]
+    lines += (f"Kept, because it is current: {text}" for text in erasure.current)
+    lines += (f"Still has an earlier value: {text}" for text in erasure.remaining)
+    if erasure.remaining:
+        lines.append("Sync and deploy the nodes, or forget those that are gone. Then erase the keys above.")
+    show_escaped_lines([*lines, f"Not erased: {OUT_OF_REACH}."])
 
 
 def show_details(details: RunDetails | ChangeDetails, output: TableOutput) -> None:

@@ -165,7 +165,7 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
 @click.option("--value", metavar="TEXT", help="Show only keys with this value. * and ? are wildcards.")
 @file_option(
     "--value-file",
-    text="Search for the exact value in FILE, such as a secret. Use - for standard input.",
+    text="Search for the text in FILE, such as a secret, also inside longer values. Use - for standard input.",
     allow_dash=True,
 )
 @click.option(
@@ -194,7 +194,8 @@ def find_keys(
     A mapping such as `rabbit` is shown as a single row. To list the keys inside it, search for `rabbit.*`.
 
     By default, secrets are masked, and a search by value finds a secret only if you give its exact value. Add
-    --show-secrets to lift both restrictions.
+    --show-secrets to lift both restrictions. With --value-file, --stored also searches the earlier versions and
+    the history.
     """
     if value_file is not None:
         if value is not None:

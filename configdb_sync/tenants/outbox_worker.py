@@ -10,7 +10,7 @@ import os
 import socket
 import threading
 from collections.abc import Callable, Collection, Mapping
-from contextlib import AbstractContextManager, ExitStack, closing
+from contextlib import AbstractContextManager, ExitStack
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any
@@ -21,13 +21,11 @@ from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.clock import Clock, from_microseconds, generate_message_id, to_microseconds
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.server.schema import open_configdb
+from configdb_sync.configdb.server.schema import erase_deleted_documents
 from configdb_sync.errors import BusyError, ConfigDBSyncError, SettingsError, UnsupportedError
-from configdb_sync.infrastructure.store.engine import parse_database_url
 from configdb_sync.infrastructure.store.erasure import erase_deleted_rows
 from configdb_sync.infrastructure.store.lease import Lease, process_exists
 from configdb_sync.infrastructure.store.runs import RunStore
-from configdb_sync.infrastructure.store.sqlite_files import has_database
 from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, OUTBOX
 from configdb_sync.tenants.errors import MoveUnsupportedError
 from configdb_sync.tenants.reconcile import purge_definitions, read_desired_owners, reconcile_owners
@@ -185,11 +183,9 @@ class Outbox:
                 )
 
     def _erase_deleted_rows(self) -> None:
-        erase_deleted_rows(self.registry.database)
-        url = parse_database_url(self.configdb_database_url, "ConfigDB")
-        if url.get_backend_name() == "sqlite" and has_database(url, "ConfigDB"):
-            with closing(open_configdb(self.configdb_database_url, connections=1)) as database:
-                erase_deleted_rows(database)
+        hint = "run `configdb-sync tenant repair`"
+        erase_deleted_rows(self.registry.database, hint)
+        erase_deleted_documents(self.configdb_database_url, hint)
 
     def _reconcile_environment(self, environment_id: int) -> list[str]:
         """Update an environment's owners in ConfigDB to match the registry, and return the actions taken.

@@ -4,9 +4,11 @@ Settings are untrusted input, so every pattern in this module must run in linear
 """
 
 import functools
+import json
 import re
 from collections.abc import Iterator
 from itertools import starmap
+from urllib.parse import quote, quote_plus
 
 from configdb_sync.basics.common.jsonvalues import Json
 
@@ -211,3 +213,9 @@ def _iter_url_secrets(text: str) -> Iterator[str]:
     for match in _URL_USER.finditer(text):
         if len(match["user"]) >= _MIN_TOKEN_LENGTH or is_generated_word(match["user"]):
             yield match["user"]
+
+
+def list_spellings(secret: str) -> set[str]:
+    """Return a secret as it may appear in other text: unchanged, in a URL, and in JSON."""
+    in_json = (json.dumps(secret, ensure_ascii=is_ascii)[1:-1] for is_ascii in (False, True))
+    return {secret, *in_json, *(encode(secret, safe="", errors="replace") for encode in (quote, quote_plus))}

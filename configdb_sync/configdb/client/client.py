@@ -487,6 +487,14 @@ class ConfigDBClient(BaseClient):
         document, _ = self._get_document(path, jsonvalues.loads)
         return document
 
+    def delete_versions(self, env_id: int, levels: LevelPath, definition_id: int, kind: str, last_number: int) -> None:
+        """Delete an earlier version of a document, and all versions before it."""
+        path = f"{api_paths.build_document_path(env_id, levels, definition_id, kind)}/history"
+        self._delete(f"{path}/{last_number}")
+        # A server of an earlier release also answers 404.
+        if any(version.number <= last_number for version in self._get(path, list[DocumentVersion])):
+            raise UnsupportedError("ConfigDB cannot delete earlier versions", hint="upgrade its server, and try again")
+
     def list_overrides(self, env_id: int) -> list[OverrideSummary]:
         """Return the level, author and time of every non-empty overrides document of an environment."""
         self._require_history()

@@ -40,7 +40,8 @@ from configdb_sync.infrastructure.web.requests import Preconditions
 _PRUNE_INTERVAL = 8
 """The number of writes between deletions of a document's old versions.
 
-Pruning on every write would make writes a third slower. The history hides versions that are waiting to be pruned.
+Pruning on every write would make writes a third slower. The history lists all stored versions, because a
+search for an old secret must see them.
 """
 
 _DIGEST_BATCH_SIZE = 500
@@ -229,9 +230,9 @@ def write_document(
         parameters["version_id"] = version_id = connection.execute(statement, parameters).scalar_one()
     write_blocks(connection, version_id, content)
     if authorship.comment == PURGE_COMMENT and is_bookkeeping_document(connection, location):
-        _prune_versions(connection, row.id, kind, new_version - 1)
+        prune_versions(connection, row.id, kind, new_version - 1)
     elif new_version > request.limits.max_versions and new_version % _PRUNE_INTERVAL == 0:
-        _prune_versions(connection, row.id, kind, new_version - request.limits.max_versions)
+        prune_versions(connection, row.id, kind, new_version - request.limits.max_versions)
     return StoredDocument(new_version, content.digest, version_id)
 
 
@@ -291,7 +292,7 @@ def is_bookkeeping_document(connection: Connection, location: DocumentLocation) 
     return name in INTERNAL_DATA_SOURCES
 
 
-def _prune_versions(connection: Connection, document_id: int, kind: Kind, last_version: int) -> None:
+def prune_versions(connection: Connection, document_id: int, kind: Kind, last_version: int) -> None:
     """Delete the versions up to and including ``last_version``, and any blocks that become unused."""
     conditions = (_VERSIONS.c.document_id == document_id, _VERSIONS.c.kind == kind, _VERSIONS.c.number <= last_version)
     release_blocks(connection, sa.select(_VERSIONS.c.id).where(*conditions))

@@ -23,6 +23,7 @@ from configdb_sync.configdb.server.document_paths import (
     Kind,
     check_levels,
     locate_document,
+    resolve_path,
 )
 from configdb_sync.configdb.server.document_store import (
     ENVIRONMENT_PARAMETER,
@@ -34,6 +35,7 @@ from configdb_sync.configdb.server.document_store import (
     compute_effective_digest,
     list_nonempty_documents,
     merge_digests,
+    prune_versions,
     read_chain,
     read_content,
     read_document,
@@ -51,7 +53,6 @@ from configdb_sync.configdb.server.key_operations import (
 from configdb_sync.configdb.server.locks import run_document_transaction
 from configdb_sync.configdb.server.messages import (
     ConfigDBRequest,
-    ServerLimits,
     conditional_json_response,
     convert_body,
     document_response,
@@ -89,7 +90,7 @@ def get_document(request: ConfigDBRequest, environment_id: int, path: DocumentPa
             return _render_effective_values(request, connection, locate_document(connection, environment_id, path))
         if "version" in args:
             location = locate_document(connection, environment_id, path)
-            document = _fetch_version(connection, location, path.kind, args["version"], request.limits)
+            document = _fetch_version(connection, location, path.kind, args["version"])
         else:
             document = read_document(connection, environment_id, path)
         if (not_modified := _build_304_if_unchanged(request, document.digest)) is not None:
@@ -242,7 +243,7 @@ def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentP
         query = (
             select(*(_VERSIONS.c[name] for name in ("number", "author", "run", "comment", "time", "digest")))
             .select_from(_DOCUMENT_VERSIONS)
-            .where(*_build_version_conditions(location, path.kind, request.limits))
+            .where(*_build_version_conditions(location, path.kind))
             .order_by(_VERSIONS.c.number.desc())
         )
         return [
@@ -258,7 +259,7 @@ def revert_document(request: ConfigDBRequest, environment_id: int, path: Documen
 
     def read_version(connection: Connection) -> DocumentContent:
         location = locate_document(connection, environment_id, path)
-        return read_content(connection, _fetch_version(connection, location, path.kind, version, request.limits))
+        return read_content(connection, _fetch_version(connection, location, path.kind, version))
 
     content = request.query(read_version)
     return _update_document(
@@ -266,16 +267,28 @@ def revert_document(request: ConfigDBRequest, environment_id: int, path: Documen
     )
 
 
-def _fetch_version(
-    connection: Connection, location: DocumentLocation, kind: Kind, version_text: str, limits: ServerLimits
-) -> StoredDocument:
+def delete_versions(request: ConfigDBRequest, environment_id: int, path: DocumentPath, version: str) -> ApiResponse:
+    """Delete an earlier version of a document, and all versions before it."""
+
+    def delete(connection: Connection) -> None:
+        location, row = resolve_path(connection, environment_id, path, path.kind, lock=True)
+        number = _fetch_version(connection, location, path.kind, version).version
+        if number == row.version:
+            raise DataConflictError("cannot delete the current version; PUT an empty document instead")
+        prune_versions(connection, row.id, path.kind, number)
+
+    run_document_transaction(request.database, environment_id, delete)
+    return ApiResponse(204)
+
+
+def _fetch_version(connection: Connection, location: DocumentLocation, kind: Kind, version_text: str) -> StoredDocument:
     if not (version_text.isascii() and version_text.isdigit()):
         raise http_error(400, f"the version must be a number, not {quote_name(version_text)}")
     number = int(version_text) if len(version_text) < 10 else UNUSED_ID  # a longer number could overflow the column
     row = connection.execute(
         select(_VERSIONS.c.number, _VERSIONS.c.digest, _VERSIONS.c.id)
         .select_from(_DOCUMENT_VERSIONS)
-        .where(*_build_version_conditions(location, kind, limits), _VERSIONS.c.number == number)
+        .where(*_build_version_conditions(location, kind), _VERSIONS.c.number == number)
     ).first()
     if row is None:
         raise MissingObjectError(
@@ -289,8 +302,7 @@ def format_timestamp(microseconds: int) -> str:
     return from_microseconds(microseconds).isoformat(timespec="microseconds")
 
 
-def _build_version_conditions(location: DocumentLocation, kind: Kind, limits: ServerLimits) -> tuple[Any, ...]:
-    """Return the WHERE conditions for a document's versions, excluding those that are waiting to be pruned."""
+def _build_version_conditions(location: DocumentLocation, kind: Kind) -> tuple[Any, ...]:
     level, value = location.last_level
     return (
         _DOCUMENTS.c.environment_id == location.environment_id,
@@ -298,7 +310,6 @@ def _build_version_conditions(location: DocumentLocation, kind: Kind, limits: Se
         _DOCUMENTS.c.level == level,
         _DOCUMENTS.c.level_value == value,
         _VERSIONS.c.kind == kind,
-        _VERSIONS.c.number > _DOCUMENTS.c[f"{kind}_version"] - limits.max_versions,
     )
 
 

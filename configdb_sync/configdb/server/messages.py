@@ -50,7 +50,7 @@ class ServerLimits:
 
     Attributes:
         max_body_bytes: The maximum size of a request body, and of a document after a key operation.
-        max_versions: How many versions of each document to keep, including the current one.
+        max_versions: How many versions of each document to keep at least, including the current one.
     """
 
     max_body_bytes: int = 64 * 1024 * 1024

@@ -106,6 +106,7 @@ ROUTES = (
     ConfigDBRoute(
         _POST, f"{_DOCUMENT}/history/<version>/revert", documents.revert_document, ConfigDBRule.CHANGE_DOCUMENT
     ),
+    ConfigDBRoute(_DELETE, f"{_DOCUMENT}/history/<version>", documents.delete_versions, ConfigDBRule.CHANGE_STRUCTURE),
 )
 
 OPEN_PATHS = frozenset(route.pattern for route in ROUTES if route.rule is None)

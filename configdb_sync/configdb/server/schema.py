@@ -10,6 +10,7 @@ share them (see the ``contents`` module). A block's address is the SHA-256 of it
 address is an HMAC that does not change when the encryption key is rotated.
 """
 
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -20,7 +21,10 @@ from configdb_sync.errors import ConfigDBError
 from configdb_sync.infrastructure.store.bootstrap import TableSet, open_and_migrate
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.encryption import EncryptedBytes, EncryptedTable, EncryptedText
+from configdb_sync.infrastructure.store.engine import parse_database_url
+from configdb_sync.infrastructure.store.erasure import erase_deleted_rows
 from configdb_sync.infrastructure.store.schema import NAMING_CONVENTION, build_id_type
+from configdb_sync.infrastructure.store.sqlite_files import has_database
 from configdb_sync.infrastructure.web.errors import HTTPError
 
 metadata = sa.MetaData(naming_convention=NAMING_CONVENTION)
@@ -155,6 +159,14 @@ SCHEMA = TableSet(
 def open_configdb(url: str, *, connections: int = 8) -> Database:
     """Open and migrate the database. Raises ``StateError`` if it cannot be used."""
     return open_and_migrate(url, SCHEMA, connections=connections, error_factory=_build_outage_error)
+
+
+def erase_deleted_documents(url: str, retry_hint: str) -> None:
+    """Call ``erase_deleted_rows`` if the database is a local file."""
+    parsed_url = parse_database_url(url, "ConfigDB")
+    if parsed_url.get_backend_name() == "sqlite" and has_database(parsed_url, "ConfigDB"):
+        with closing(open_configdb(url, connections=1)) as database:
+            erase_deleted_rows(database, retry_hint)
 
 
 @dataclass(eq=False)

@@ -55,10 +55,13 @@ def find_change(rule_set: RuleSet, changes: Iterable[Change], revision: int | No
 
 def _find_change_to_undo(storage: OverrideStorage, rule_set: RuleSet, revision: int | None) -> Change:
     """Like ``find_change``, but exclude rollout results. A failed value is released by a retry, not by an undo."""
-    if revision is None:
-        changes = (change for change in reversed(rule_set.history) if change.action != FAILURE_ACTION)
-        return find_change(rule_set, changes, None)
-    change = find_change(rule_set, storage.iter_changes(rule_set), revision)
+    changes = (change for change in reversed(rule_set.history) if change.action != FAILURE_ACTION)
+    change = find_change(rule_set, changes if revision is None else storage.iter_changes(rule_set), revision)
+    if change.is_erased:
+        raise NoSuchEntryError(
+            f"change {change.revision} cannot be undone, because the values that it needs have been erased",
+            hint="set the value that you want with `configdb-sync override set`",
+        )
     if isinstance(change, ArchivedChange):
         raise NoSuchEntryError(
             f"change {revision} is too old to be undone: only the last {MAX_HISTORY} changes can be",

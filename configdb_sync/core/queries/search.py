@@ -15,6 +15,7 @@ from configdb_sync.basics.common.blocks import BlockMemo
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps_canonical, is_json_equal, loads
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
+from configdb_sync.basics.common.secret_patterns import list_spellings
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_option_key
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.queries.comparison import group_by_value
@@ -26,7 +27,7 @@ class Pattern:
 
     Attributes:
         parts: The segments of a case-insensitive glob that may match anywhere in a key. ``*`` also matches dots.
-        value: A glob that the value must match. If ``exact`` is true, it is compared literally.
+        value: A glob that the value must match. If ``exact`` is true, it is a literal text that the value must contain.
         json_value: ``value`` parsed as JSON, or ``ABSENT`` if it is not valid JSON.
     """
 
@@ -87,11 +88,22 @@ class Pattern:
         if self.json_value is not ABSENT and is_json_equal(self.json_value, value):
             return True
         if isinstance(value, dict | list):
-            return False
+            return self.exact and self.is_in_text(path[-1])
         text = value if isinstance(value, str) else dumps_canonical(value)
-        if text == self.value or self.exact:
-            return text == self.value
+        if self.exact:
+            return self.is_in_text(text) or self.is_in_text(path[-1])
+        if text == self.value:
+            return True
         return is_json_equal(masker.mask(path, value), value) and _compile_glob(self.value).fullmatch(text) is not None
+
+    @cached_property
+    def spellings(self) -> set[str]:
+        """The forms in which a literal ``value`` is searched for, such as percent-encoded in a URL."""
+        return list_spellings(self.value) if self.exact and self.value else set()
+
+    def is_in_text(self, text: str) -> bool:
+        """Return whether a text contains the literal ``value``."""
+        return text == self.value or any(spelling in text for spelling in self.spellings)
 
     def repeats_option(self, path: KeyPath, value: Json) -> bool:
         """Return whether listing this key would duplicate the search result for a service option.
@@ -132,7 +144,7 @@ class KeyMatch:
 def parse_pattern(key: str | Sequence[str], value: str | None = None, *, exact: bool = False) -> Pattern:
     """Parse a search pattern. ``key`` and ``value`` may contain the wildcards ``*``, ``?`` and ``[...]``.
 
-    If ``exact`` is true, ``value`` is compared literally. Raises ``SettingsError`` if the key is malformed.
+    If ``exact`` is true, ``value`` is a literal text. Raises ``SettingsError`` if the key is malformed.
     """
     return Pattern(parse_key(key), value, ABSENT if value is None else _parse_json_or_absent(value), exact)
 
@@ -146,7 +158,7 @@ class Search:
 
     def __init__(self, pattern: Pattern, masker: Masker) -> None:
         self._pattern = pattern
-        self.masker = masker
+        self.masker = masker.with_secrets(values=pattern.spellings)
         self._lock = threading.Lock()
         self._matches_by_block: BlockMemo[list[tuple[KeyPath, Json]]] = BlockMemo()
 

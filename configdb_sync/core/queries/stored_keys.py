@@ -11,11 +11,12 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES
 from configdb_sync.core.queries.search import Search
+from configdb_sync.core.sync.cleanup.stored_data import Place, StoredData
 
 
 @dataclass(frozen=True)
 class StoredKey:
-    """A key that has the same value at several ``levels``. ``kind`` is ``values`` or ``overrides``."""
+    """A key that has the same value at several ``levels``. ``kind`` is a ``Place``, such as ``values``."""
 
     data_source: str
     path: KeyPath
@@ -64,13 +65,24 @@ def find_stored_keys(
         return _group_equal_values_by_depth(chain.from_iterable(pool.map(search_level, level_paths)))
 
 
+def find_everywhere(stored: Iterable[StoredData], search: Search) -> list[StoredKey]:
+    """Return the matching keys in any stored data."""
+    return _group_equal_values_by_depth(
+        StoredKey(data.data_source, path, data.place.value, value, (data.levels,))
+        for data in stored
+        for path, value in search.find_matches(data.data_source, data.document)
+    )
+
+
 def _group_equal_values_by_depth(stored_keys: Iterable[StoredKey]) -> list[StoredKey]:
     """Combine entries that have the same key, kind and value at different levels of the same depth."""
-    groups: dict[tuple[str, KeyPath, int, bool, str], list[StoredKey]] = {}
+    groups: dict[tuple[str, KeyPath, int, int, str], list[StoredKey]] = {}
     for stored_key in stored_keys:
-        depth, is_override = len(stored_key.levels[0]), stored_key.kind == OVERRIDES
-        group_key = (stored_key.data_source, stored_key.path, depth, is_override, dumps_canonical(stored_key.value))
+        depth, rank = len(stored_key.levels[0]), list(Place).index(Place(stored_key.kind))
+        group_key = (stored_key.data_source, stored_key.path, depth, rank, dumps_canonical(stored_key.value))
         groups.setdefault(group_key, []).append(stored_key)
     sorted_keys = sorted(groups, key=lambda group_key: group_key[:-1])  # Sort by everything except the value.
     sorted_groups = (groups[group_key] for group_key in sorted_keys)
-    return [replace(group[0], levels=tuple(member.levels[0] for member in group)) for group in sorted_groups]
+    return [
+        replace(group[0], levels=tuple(dict.fromkeys(member.levels[0] for member in group))) for group in sorted_groups
+    ]

@@ -19,15 +19,19 @@ from configdb_sync.core.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.store.storage import OverrideStorage
+from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.queries import comparison
 from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.node_settings import read_node_settings
 from configdb_sync.core.queries.node_values import NodeLookups, NodeValuesPage, look_up_values
 from configdb_sync.core.queries.results import Comparison, MissingKeyError, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
-from configdb_sync.core.queries.stored_keys import StoredKey, find_stored_keys
+from configdb_sync.core.queries.stored_keys import StoredKey, find_everywhere, find_stored_keys
 from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.core.sync.cleanup.stored_data import OUT_OF_REACH, Place, iter_stored_data
 from configdb_sync.errors import NodeError, SettingsError, UnknownNameError
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.text_search import list_tables_with_text
 
 
 @dataclass
@@ -123,6 +127,8 @@ class StoredNodes:
         matches = group_matches(islice(node_matches, max_matches))
         if next(node_matches, None) is not None:
             raise SettingsError("too many keys match", hint="use a more specific key or value")
+        if pattern.exact:
+            self.notes.append("Only the effective data was searched. Add --stored for hidden and earlier values too.")
         if not matches and pattern.value is None:
             # One node is enough for spelling suggestions. Reading all nodes again would double the search time.
             sample = islice(self.iter_settings(), 1)
@@ -172,6 +178,21 @@ class StoredNodes:
             parallel=self.parallel,
         )
         return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(self.notes))
+
+    def find_secret(self, pattern: Pattern, view: OverrideView, database: Database) -> SearchResult[StoredKey]:
+        """Like ``find_stored`` for a literal value, but also search the earlier versions, the history and the state."""
+        levels = {node.levels[:depth] for node in self.nodes for depth in range(len(node.levels) + 1)}
+        stored = iter_stored_data(view, database)
+        search = Search(pattern, self._load_masker(self.base_masker))
+        matches = find_everywhere(
+            (data for data in stored if self.selection.selects_all_nodes or data.levels in levels), search
+        )
+        in_tables = (
+            StoredKey("", (table,), Place.STATE.value, search.masker.mask((), pattern.value), ((),))
+            for table in list_tables_with_text(database, self.environment.id, pattern.is_in_text)
+        )
+        notes = (*self.notes, f"Not searched: {OUT_OF_REACH}.")
+        return SearchResult((*_mask_matches(matches, pattern, search.masker), *in_tables), notes)
 
     def compare_nodes(self, key: KeyPath | None) -> Comparison:
         """Compare the selected nodes with each other."""

@@ -174,6 +174,12 @@ class NodeServices:
             arguments[node_id] = build_call_arguments("keep", [build_request(names) | {"originals": pairs}])
         return self._run("python", arguments, _parse_success, self.timeout)
 
+    def reduce_backups(self, node_ids: Collection[str]) -> dict[str, NodeError | None]:
+        """Delete everything from the backups that is not needed to revert an option."""
+        request = build_request({}) | {"paths": [file.path for file in OPTION_FILES.values()]}
+        arguments = dict.fromkeys(node_ids, build_call_arguments("reduce_copies", [request]))
+        return self._run("python", arguments, _parse_success, self.timeout)
+
     def write_options(self, writes: Mapping[str, OptionWrites]) -> dict[str, NodeError | None]:
         """Write option values to the configuration files on each node.
 

@@ -94,7 +94,7 @@ def delete_stored_diffs(database: Database, environment_id: int, data_sources: C
     database.write(delete_rows)
 
 
-def erase_deleted_rows(database: Database) -> None:
+def erase_deleted_rows(database: Database, retry_hint: str) -> None:
     """Erase deleted rows from an SQLite database's free space and write-ahead log.
 
     This function does nothing for PostgreSQL, where rewriting the tables would block all masters. The database
@@ -108,7 +108,7 @@ def erase_deleted_rows(database: Database) -> None:
     raise StateError(
         f"data was deleted from {database.description} but not erased from the disk, because the database is in use"
         " or the disk is full",
-        hint="run `configdb-sync tenant repair`",
+        hint=retry_hint,
     )
 
 

@@ -201,6 +201,18 @@ def test_original_lines_outlast_later_batches(node: Node) -> None:
     assert node.path.read_text() == TEXT
 
 
+def test_reduced_copies_have_no_other_option_and_still_revert_theirs(node: Node, tmp_path: Path) -> None:
+    titles = ["new/first", "DEFAULT/folded", "libvirt/debug"]
+    assert (node.keep(titles), node.write(dict.fromkeys(titles, ("1",)))) == (None, None)
+    originals = node.read(*titles).originals
+    for _ in range(2):
+        assert node.shell.services.reduce_backups([NODE]) == {NODE: None}
+    copies = [path.read_text() for path in (tmp_path / "var/lib").rglob("*") if path.is_file()]
+    assert (len(copies), "http://a/" in "".join(copies), node.read(*titles).originals) == (3, False, originals)
+    assert node.write(dict.fromkeys(titles)) is None
+    assert node.path.read_text() == TEXT
+
+
 def test_section_goes_with_its_last_option_although_the_file_has_changed_since(node: Node) -> None:
     first, second = "new/first", "DEFAULT/debug"
     batches: list[tuple[list[str], list[str], Writes]] = [

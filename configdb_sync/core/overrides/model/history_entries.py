@@ -74,6 +74,7 @@ class Change:
         revision: The revision of the rules that the change created.
         action: The operation, such as ``set`` or ``apply``.
         blocks: The command's changes to values.
+        is_erased: Whether some of the rules' values have been erased, so that the change cannot be undone.
         packed_keys: The ``key_changes``. Every sync reads the recent changes, but needs none of this.
     """
 
@@ -85,6 +86,7 @@ class Change:
     removed: tuple[Rule, ...] = ()
     added: tuple[Rule, ...] = ()
     blocks: tuple[BlockChange, ...] = ()
+    is_erased: bool = False
     packed_keys: str = field(default="", repr=False, compare=False)
 
     @cached_property

@@ -74,7 +74,9 @@ class HistoryArchive:
             }
             return _keep_newest(valid_batches | {first_revision: packed}, rule_set.revision)
 
-        edit = changes.update_document(self.client, self._locate() or self._create(), update, reread=True)
+        # The comment deletes the earlier versions, in which a dropped batch would escape a search for a secret.
+        address = self._locate() or self._create()
+        edit = changes.update_document(self.client, address, update, reason=PURGE_COMMENT, reread=True)
         is_stored = edit.after.get(str(first_revision)) == packed
         return replace(rule_set, archived_revision=batch[-1].revision) if is_stored else rule_set
 

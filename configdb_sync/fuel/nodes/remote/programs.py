@@ -22,7 +22,7 @@ _SHARED_MODULES = ("texts", "safe_files", "ini_file", "entry_point")
 _MODULES = {
     **dict.fromkeys(("describe", "lint"), ("cinder_scopes", "describe_options")),
     "read": ("daemons", "read_files"),
-    **dict.fromkeys(("keep", "write", "restore"), ("daemons", "read_files", "edit_files")),
+    **dict.fromkeys(("keep", "reduce_copies", "write", "restore"), ("daemons", "read_files", "edit_files")),
 }
 """The modules that each action needs in addition to ``_SHARED_MODULES``.
 

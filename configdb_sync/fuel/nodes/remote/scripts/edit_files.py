@@ -200,6 +200,22 @@ def keep(request):
             raise RefusalError("cannot copy %s to %s: %s" % (path, directory, error.strerror))
 
 
+def reduce_copies(request):
+    """Delete the rollback backups, and leave only its own option in each option's backup. The rest may be secret."""
+    directory = request["copies"]
+    for copy in glob.glob(os.path.join(directory, "_*")):
+        os.remove(copy)
+    for copy in glob.glob(os.path.join(directory, "originals", "*")):
+        content, lines = read_copy(copy), []
+        for block in content.blocks:
+            lines.append(end_line(content.lines[block.start], "\n"))
+            for old in block.assignments:
+                if any(locate_original(directory, path, "/".join(old.name)) == copy for path in request["paths"]):
+                    lines += [end_line(line, "\n") for line in content.lines[old.start : old.end]]
+        with stage_file(copy, lines) as descriptor:
+            os.fsync(descriptor)
+
+
 def write(request):
     """Set options to the uploaded values. A value of None restores the option's original lines from its backup."""
     for file in list_files(request):
