@@ -38,7 +38,7 @@ from configdb_sync.core.overrides.tracking.states import KeyState
 from configdb_sync.core.overrides.validate.ownership import Ownership
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.queries.explanation import Explanation
-from configdb_sync.core.queries.node_values import NodeValuesPage
+from configdb_sync.core.queries.node_values import NodeValuesPage, VisibleSources
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern
 from configdb_sync.errors import UnknownNameError
@@ -282,15 +282,18 @@ class ServiceApi:
         merge: MergeStrategy | None,
         marker: str | None,
         limit: int,
+        sources: VisibleSources | None = None,
     ) -> NodeValuesPage:
-        """Return up to ``limit`` nodes after the node ID ``marker``, with the unmasked values of ``keys``.
+        """Return up to ``limit`` nodes after the node ID ``marker``, with the values of ``keys``.
+
+        The values come from ``sources``, or by default from all data sources, unmasked.
 
         Raises ``UnknownNodeError`` if no node has one of the ``roles``. See ``look_up_values`` for the other arguments.
         """
         session = self.environment(environment_id).session
         reader_map = load_reader_map(session, environment_id) if keys and merge is None else None
         with open_stored_nodes(session, environment_id, Selection(roles=tuple(roles))) as nodes:
-            return nodes.read_values(keys, merge, reader_map, marker=marker, limit=limit)
+            return nodes.read_values(keys, merge, reader_map, marker=marker, limit=limit, sources=sources)
 
     def read_nodes_revision(self, environment_id: int) -> str | None:
         """Return a string that changes whenever the result of ``read_node_values`` changes, without reading any node.

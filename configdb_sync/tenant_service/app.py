@@ -117,6 +117,10 @@ class TenantsApplication:
         finally:
             CURRENT_REQUEST.reset(context_token)
 
+    @property
+    def _has_status_page(self) -> bool:
+        return self.context.history is not None and not self.public
+
     def _respond_to_request(
         self, environ: WSGIEnvironment, logged_request: LoggedRequest
     ) -> tuple[ApiResponse, Match | None]:
@@ -124,7 +128,7 @@ class TenantsApplication:
         match, is_page = None, False
         try:
             target = get_target(environ)
-            if self.context.history is not None:
+            if self._has_status_page:
                 pages.redirect_from_root(environ, target)
                 is_page = pages.is_page_target(target)
             match = ROUTER.match(target.segments)
@@ -199,7 +203,7 @@ class TenantsApplication:
         routes = {
             route.method: route
             for route in match.routes
-            if (route.is_public or not self.public) and (self.context.history is not None or not route.is_page)
+            if (route.is_public or not self.public) and (self._has_status_page or not route.is_page)
         }
         if not routes:
             raise http_error(404, NOT_FOUND_MESSAGE)

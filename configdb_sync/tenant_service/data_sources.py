@@ -7,37 +7,20 @@ stored there. This ensures that users can read only the data sources that their 
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import hash_document
-from configdb_sync.errors import UnavailableError, UnknownNameError
-from configdb_sync.infrastructure.web.errors import http_error
+from configdb_sync.errors import UnavailableError
 from configdb_sync.infrastructure.web.requests import compute_etag
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 from configdb_sync.tenant_service.handlers import refresh_status, respond_with_row
 from configdb_sync.tenant_service.messages import encode_body, respond_conditionally
 from configdb_sync.tenant_service.representations import (
     EffectiveView,
-    NodeLevel,
-    NodeLevelList,
     build_metadata_headers,
     compute_row_etag,
 )
 from configdb_sync.tenant_service.routing import Request
-from configdb_sync.tenants.parameters import DataSourceQuery, Query, parse_level
+from configdb_sync.tenants.parameters import DataSourceQuery, parse_level
 from configdb_sync.tenants.queries import build_document_address
 from configdb_sync.tenants.representations import build_data_source_view
-
-
-def list_nodes(request: Request[Query]) -> ApiResponse:
-    """List an environment's nodes and their ConfigDB levels."""
-    context = request.context
-    # This raises an error if the environment is not one of the tenant's environments.
-    holding = context.registry.locate(request.resource).holding
-    try:
-        inventory = context.documents.load_inventory(holding.environment)
-    except UnknownNameError as error:
-        raise http_error(404, f"ConfigDB has no environment {holding.environment}") from error
-    # Node names and roles are omitted, because they come from a data source that another tenant may own.
-    nodes = [NodeLevel(id=node.id, level=dict(node.levels)) for node in inventory.nodes]
-    return json_response(NodeLevelList(nodes=nodes))
 
 
 def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:

@@ -97,19 +97,6 @@ class EnvironmentView(EnvironmentItem, kw_only=True):
     resources_next: str | None
 
 
-class NodeLevel(Body, kw_only=True):
-    """A node's ID, and the level at which its documents are stored."""
-
-    id: str
-    level: dict[str, str]
-
-
-class NodeLevelList(Body, kw_only=True):
-    """All synced nodes of an environment, ordered by ID."""
-
-    nodes: list[NodeLevel]
-
-
 class TenantEnvironmentList(Body, kw_only=True):
     """A page of a tenant's environments."""
 

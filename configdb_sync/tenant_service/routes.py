@@ -165,10 +165,13 @@ ROUTES = (
     Route(
         "GET",
         _ENVIRONMENT + "/nodes",
-        data_sources.list_nodes,
+        nodes.list_tenant_nodes,
         _READ,
-        responses={200: bodies.NodeLevelList},
+        value_rules=_READ_VALUES,
+        responses={200: nodes.TenantNodesView},
         errors=_RESOURCE_ERRORS,
+        is_conditional=True,
+        has_form_query=True,
     ),
     Route(
         "GET",

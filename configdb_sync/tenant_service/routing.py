@@ -88,10 +88,10 @@ class Route:
     def select_rule(self, parameter_names: Collection[str] = (), *, public: bool) -> str | None:
         """Return the name of the policy rule to enforce, or None if the route does not require authorization.
 
-        On some routes, the ``level`` query parameter adds configuration values to the response. If ``parameter_names``
-        includes ``level``, these routes enforce ``value_rules`` instead of ``rules``.
+        On some routes, the ``level`` or ``key`` parameter adds configuration values to the response. If
+        ``parameter_names`` includes one of them, these routes enforce ``value_rules`` instead of ``rules``.
         """
-        shows_values = self.value_rules is not None and "level" in parameter_names
+        shows_values = self.value_rules is not None and not {"level", "key"}.isdisjoint(parameter_names)
         rules = self.value_rules if shows_values else self.rules
         if rules is None:
             return None

@@ -140,17 +140,17 @@ class TenantService:
             metrics=request_metrics,
             drivers=self.create_driver_chain(registry, client, request_metrics.count_driver_failure),
             documents=documents,
+            history=StatusHistory(registry.database, session.clock, session.settings.levels),
             worker=OutboxWorker(build_outbox(session, registry, client)),
         )
 
     def add_status_page(self, context: ServiceContext, access: Access) -> ServiceContext:
-        """Return the admin endpoint's context with the status page enabled."""
-        history = StatusHistory(context.registry.database, self.session.clock, self.session.settings.levels)
+        """Return the admin endpoint's context, with the status page's sign-in."""
         sign_in = None
         if (sessions := self.create_sessions(access)) is not None:
             secure = self.options.tls_cert is not None or self.options.behind_proxy
             sign_in = SignIn(sessions, context.registry, context.clock, secure=secure, workers=self.options.workers)
-        return replace(context, history=history, sign_in=sign_in)
+        return replace(context, sign_in=sign_in)
 
     def create_admin_access(self) -> Access:
         """Create the admin endpoint's authenticator."""

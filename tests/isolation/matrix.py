@@ -156,11 +156,11 @@ def open_services(
         stack.callback(configdb.close)
         registry = stack.enter_context(contextlib.closing(session.open_registry()))
         client = stack.enter_context(session.open_client())
-        context = create_context(registry, documents=ServiceApi(session, lambda: client))
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
+        context = create_context(registry, documents=ServiceApi(session, lambda: client), history=history)
         sessions = KeystoneSessions(cloud, access, b"key", log_in)
         sign_in = SignIn(sessions, registry, context.clock, secure=False, workers=1)
-        admin = TenantsApplication(replace(context, history=history, sign_in=sign_in), access, policy)
+        admin = TenantsApplication(replace(context, sign_in=sign_in), access, policy)
         public = TenantsApplication(context, public_access or access, policy, public=True)
         yield Services(session, configdb, admin, public, Databases(state, stack))
 
@@ -240,8 +240,8 @@ def _iter_tenant_probes(services: Services, operator: Credential) -> Iterator[Pr
                 queries = ["?dest=blue" if tenant == "scarlet" else "?dest=scarlet"]
             elif "value" in fields:
                 queries = ["?text=motto"]
-            elif "role" in fields:
-                queries = ["?key=motto"]
+            elif "merge" in fields and "node" not in fields:
+                queries = ["?key=motto"] if "role" in fields else ["", "?key=motto"]
             elif "merge" in fields:
                 queries = ["?node=2&key=motto"]
             elif "show" in fields:

@@ -69,7 +69,7 @@ def test_member_lists_the_nodes_of_its_own_environments_only(state: Path) -> Non
         own, foreign, missing = (
             send(services.public, "GET", f"/v1.0/blue/environments/{number}/nodes", member) for number in (1, 2, 99)
         )
-    assert own.json == {"nodes": [{"id": "2", "level": {"nodes": "2"}}]}
+    assert own.json["nodes"] == [{"id": "2", "level": {"nodes": "2"}, "values": {}, "errors": {}, "states": {}}]
     assert (foreign.status, missing.status) == (404, 404)
 
 

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 
 from prometheus_client.parser import text_string_to_metric_families
-from werkzeug.test import Client
+from werkzeug.test import Client, TestResponse
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.api.status import decide_statuses, export_status
@@ -53,6 +53,13 @@ def open_endpoints(session: Session) -> Iterator[tuple[Client, Client, Registry]
         public = Client(TenantsApplication(context, TenantTokenAccess(_KEY, registry), policy, public=True))
         yield admin, public, registry
     assert not failures
+
+
+def get_as_tenant(session: Session, tenant_id: str, path: str) -> TestResponse:
+    """Send a tenant's request for a path below its URL to the public endpoint."""
+    with open_endpoints(session) as (_admin, public, registry):
+        token = derive_token(_KEY, registry.get_tenant(tenant_id))
+        return public.get(f"/v1.0/{tenant_id}{path}", headers={"X-Auth-Token": token})
 
 
 def assert_all_views_agree(

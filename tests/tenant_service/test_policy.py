@@ -293,7 +293,10 @@ def test_default_rules_list_exactly_the_routes_that_they_guard() -> None:
         for parameter_names in ((), ("version",), ("effective",))
         for method in route.methods
         if route.rule is not None
-    } | {("public:get_secrets", "GET", "/v1.0/{tenantId}/environments/{environment}/resources/{dataSource}")}
+    } | {
+        ("public:get_secrets", "GET", f"/v1.0/{{tenantId}}/environments/{{environment}}/{path}")
+        for path in ("nodes", "resources/{dataSource}")
+    }
 
 
 @pytest.mark.slow

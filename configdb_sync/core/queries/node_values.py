@@ -1,13 +1,15 @@
 """Look up several keys on many nodes, for a tool that needs the values that Puppet reads."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
-from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.jsonvalues import Document, Json
+from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import NodeSettings
-from configdb_sync.basics.hiera.lookup import HieraLookupError, MergeStrategy
+from configdb_sync.basics.hiera.lookup import HieraLookupError, Layer, MergeStrategy
 from configdb_sync.core.inventory.keys import suggest_keys
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.queries import explanation
@@ -15,13 +17,16 @@ from configdb_sync.core.queries.key_readers import find_key_readers
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import NodeError
 
+type VisibleSources = Mapping[str, Callable[[LevelPath], Document]]
+"""For each data source that a caller may read, a function that returns its masked data at a level."""
+
 
 @dataclass(frozen=True)
 class NodeLookups:
     """The results of the lookups on one node, by key name. A key that the node does not have is in neither mapping.
 
     Attributes:
-        values: The unmasked values.
+        values: The values, which are masked only if the documents were.
         errors: For each key whose value is unknown, the reason.
     """
 
@@ -87,6 +92,22 @@ def look_up_values(
         if results and not any(name in result.values or name in result.errors for result in results):
             node_ids_by_warning[_describe_missing_key(name, key, sample_settings.values())] = {}
     return NodeValuesPage(results, {message: list(node_ids) for message, node_ids in node_ids_by_warning.items()})
+
+
+def restrict_settings(settings: NodeSettings | NodeError, sources: VisibleSources) -> NodeSettings | NodeError:
+    """Return a node's settings as a tenant may see them.
+
+    The documents are masked before the lookup, so that no merge, interpolation, error or suggestion reveals a secret.
+    """
+    if isinstance(settings, NodeError):
+        return NodeError("the node cannot be identified")
+    names = [layer.name for layer in settings.layers if layer.name in sources]
+    if not settings.documents.keys() <= sources.keys():
+        # The variables and the gaps may be derived from another tenant's data.
+        gap = HierarchyGap("the data sources of other tenants were not read")
+        settings = replace(settings, variables={}, order=replace(settings.order, gaps=(gap,)))
+    layers = tuple(Layer(name, sources[name](settings.levels)) for name in names)
+    return replace(settings, layers=layers, unused_layers=())
 
 
 def _describe_missing_key(name: str, key: KeyPath, nodes: Iterable[NodeSettings]) -> str:

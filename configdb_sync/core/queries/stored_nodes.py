@@ -23,7 +23,13 @@ from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.queries import comparison
 from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.node_settings import read_node_settings
-from configdb_sync.core.queries.node_values import NodeLookups, NodeValuesPage, look_up_values
+from configdb_sync.core.queries.node_values import (
+    NodeLookups,
+    NodeValuesPage,
+    VisibleSources,
+    look_up_values,
+    restrict_settings,
+)
 from configdb_sync.core.queries.results import Comparison, MissingKeyError, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
 from configdb_sync.core.queries.stored_keys import StoredKey, find_everywhere, find_stored_keys
@@ -145,6 +151,7 @@ class StoredNodes:
         *,
         marker: str | None,
         limit: int,
+        sources: VisibleSources | None,
     ) -> NodeValuesPage:
         """Look up keys on up to ``limit`` nodes after the node ID ``marker``. See ``look_up_values``."""
         nodes = sorted(self.nodes, key=lambda node: natural_sort_key(node.id))
@@ -152,7 +159,10 @@ class StoredNodes:
             nodes = [node for node in nodes if natural_sort_key(node.id) > natural_sort_key(marker)]
         nodes, has_next_page = nodes[:limit], len(nodes) > limit
         if keys:
-            page = look_up_values(self._read_settings(nodes), keys, merge, reader_map)
+            settings = self._read_settings(nodes)
+            if sources is not None:
+                settings = ((node, restrict_settings(found, sources)) for node, found in settings)
+            page = look_up_values(settings, keys, merge, reader_map)
         else:
             page = NodeValuesPage(list(map(NodeLookups, nodes)), {})
         warnings = dict(page.warnings)

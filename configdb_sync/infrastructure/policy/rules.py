@@ -94,7 +94,7 @@ _ROUTE_RULES = (
     ("admin:audit", _OPERATOR, "Read the audit trail of one tenant or of all tenants."),
     ("admin:metrics", f"{_OPERATOR} or rule:monitor", "Read the metrics, which contain tenant IDs."),
     ("public:get", _OWN_TENANT, "Read a tenant, its environments and its data sources."),
-    ("public:get_values", _OWN_TENANT, "Read the values of a data source, with the secrets masked."),
+    ("public:get_values", _OWN_TENANT, "Read the values of a data source or of single keys, with the secrets masked."),
     (
         SECRETS_RULE,
         "!",

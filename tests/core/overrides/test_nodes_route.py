@@ -59,6 +59,12 @@ def test_values_are_real_and_a_missing_key_is_omitted(cloud: Cloud, api: AdminEn
         "roles": ["compute"],
         "values": {"workers": 2, "nova.db_password": "CANARY"},
         "errors": {},
+        "states": {
+            "workers": ["current"],
+            "nova.db_password": ["pending"],
+            "empty key": ["current"],
+            "banner": ["current"],
+        },
     }
     assert ("masked" in reply.json, reply.json["warnings"]) == (False, [])
 
