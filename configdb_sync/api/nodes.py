@@ -109,7 +109,7 @@ class EnvironmentNodes:
             return replace_node(editor, old_id, new_id, new_node=new_node, reason=reason)
 
     def forget(
-        self, node: Names | None = None, *, remove: bool = False, remove_overrides: bool = False
+        self, node: Names | None = None, *, remove: bool = False, remove_overrides: bool = False, erase: bool = False
     ) -> ForgetResult:
         """List or delete the data that is stored for nodes that no longer exist.
 
@@ -130,6 +130,8 @@ class EnvironmentNodes:
             remove: Delete the data. By default, the data is only listed.
             remove_overrides: Also forget nodes that have their own rules or raw overrides. By default, a node with
                 overrides keeps its data. Requires ``remove``.
+            erase: Also delete the original values of overridden keys, even of nodes that are already forgotten. If such
+                a node returns with its old files, it can be synced only with ``accept="node"``.
         """
         names = parse_names(node, "node")
         if remove_overrides and not remove:
@@ -139,7 +141,7 @@ class EnvironmentNodes:
             closing(self.session.open_database()) as database,
         ):
             # List the existing nodes under the lock, because the previous lock holder may have added nodes.
-            cleaner = RemovedNodeCleaner(editor, database, self._list_existing_nodes())
+            cleaner = RemovedNodeCleaner(editor, database, self._list_existing_nodes(), erase=erase)
             if not remove:
                 return cleaner.find(names)
             result = cleaner.forget(names, remove_overrides=remove_overrides)

@@ -258,6 +258,7 @@ def replace_node(env: Environment, *, dry_run: bool, sync: bool, **options: Any)
     help="Delete the nodes' data. Nodes that have node-specific overrides are skipped.",
 )
 @click.option("--remove-overrides", is_flag=True, help="With --delete: also forget nodes with overrides.")
+@click.option("--erase", is_flag=True, help="With --delete: also delete the original values of overridden keys.")
 @output_option(ForgetOutput)
 def forget_nodes(
     env: Environment, *, source: Path | None, node: tuple[str, ...] | None, output_format: str, **options: Any
@@ -266,8 +267,8 @@ def forget_nodes(
 
     Lists the nodes that are neither in Nailgun nor in the --from directory. Add --delete to delete their data.
 
-    The original values of overridden keys are kept, in case a node returns with overrides still in its files. If an
-    environment was deleted in Fuel, forgetting its last node also forgets the environment.
+    Without --erase, the original values of overridden keys are kept, in case a node returns with overrides still in its
+    files. If an environment was deleted in Fuel, forgetting its last node also forgets the environment.
     """
     env.check_tenant()
     result = replace(env, source=source).nodes.forget(node, **options)
@@ -331,6 +332,8 @@ def _format_forget_result(environment_id: int, result: ForgetResult) -> Iterator
         yield "Nothing was removed. Add --delete to forget these nodes."
     else:
         yield f"Forgotten nodes: {format_names(result.forgotten_ids) or 'none'}"
+    if any(document.retained_keys for removed_node in result.nodes for document in removed_node.documents):
+        yield "To delete the original values too, use --delete --erase."
     attempted_ids = {*(result.forgotten_ids or ()), *(error.node for error in result.errors)}
     if kept_ids := [
         removed_node.node.id

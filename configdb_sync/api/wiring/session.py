@@ -222,10 +222,17 @@ class Session:
         with closing(self.open_database()) as database:
             removed_ids = RemovedNodeStore(database, environment_id).load()
             erased_ids = ErasedNodeStore(database, environment_id).load()
-            fqdns = {} if client.get_capabilities().supports_level_listing else load_fqdns(database, environment_id)
+            needs_fqdns = removed_ids or not client.get_capabilities().supports_level_listing
+            fqdns = load_fqdns(database, environment_id) if needs_fqdns else {}
         inventory = load_inventory(
             client, environment_id, levels=self.settings.levels, data_sources=self.settings.data_sources, fqdns=fqdns
         )
+        forgotten_values = frozenset(
+            inventory.addresses.get_level_value(node_id, fqdn)
+            for node_id in removed_ids.difference(node.id for node in inventory.nodes)
+            for fqdn in fqdns.get(node_id, ())
+        )
+        inventory = replace(inventory, forgotten_values=forgotten_values)
         return inventory.mark_as_missing(erased_ids).mark_as_removed(removed_ids)
 
     def connect_nailgun(self, *, fail_fast: bool = False) -> NailgunClient | None:

@@ -142,6 +142,7 @@ class Inventory:
             nodes that Fuel has erased are missing too.
         removed_nodes: Nodes that no longer exist, but whose data has not been deleted with ``node forget``. Selecting a
             role or all nodes does not include them, but they can be selected by name.
+        forgotten_values: The level values of the nodes that ``node forget`` has deleted, such as ``2`` in ``nodes=2``.
     """
 
     addresses: Addresses
@@ -150,6 +151,7 @@ class Inventory:
     vacant_levels: tuple[LevelPath, ...] = ()
     missing_ids: tuple[str, ...] = ()
     removed_nodes: tuple[Node, ...] = ()
+    forgotten_values: frozenset[str | None] = frozenset()
 
     @cached_property
     def removed_ids(self) -> frozenset[str]:

@@ -96,6 +96,11 @@ class RawDocuments:
             has_all_levels = len(levels) == len(self._environment.levels)
             is_created_by_other_tool = BOOKKEEPING_DATA_SOURCE not in self._definitions
             node_name = dict(levels)[node_level]
+            if node_name in inventory.forgotten_values:
+                # The level still has the base values that a sync needs if the node returns.
+                raise UnknownNodeError(
+                    f"node {node_name!r} was forgotten", hint="see `configdb-sync node list`"
+                ) from None
             if has_all_levels and (
                 (node_level, node_name) in vacant_levels or inventory.addresses.matches_node_template(node_name)
             ):

@@ -1,8 +1,8 @@
 """Find and delete the data that ConfigDB and the state database still hold about removed nodes.
 
 A removed node may return with its old files, or move to another environment. The overrides in those files must not be
-mistaken for base values. The sync records of files with overrides are therefore always kept, as are the base
-values of the overridden keys. Levels above the node, and other environments, are never modified.
+mistaken for base values. The sync records of files with overrides are therefore kept, as are the base values of the
+overridden keys, unless the operator erases them. Levels above the node, and other environments, are never modified.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -118,10 +118,14 @@ class ForgetResult(NoTruthValue):
 class RemovedNodeCleaner:
     """Deletes the data of nodes that no longer exist.
 
-    The caller must acquire the environment lock before listing the existing nodes, and hold it throughout.
+    The caller must acquire the environment lock before listing the existing nodes, and hold it throughout. With
+    ``erase``, nothing is kept for a node's return.
     """
 
-    def __init__(self, editor: OverrideEditor, database: Database, existing_nodes: ExistingNodes) -> None:
+    def __init__(
+        self, editor: OverrideEditor, database: Database, existing_nodes: ExistingNodes, *, erase: bool = False
+    ) -> None:
+        self._erase = erase
         self._editor = editor
         self._database = database
         self._existing = existing_nodes
@@ -141,16 +145,21 @@ class RemovedNodeCleaner:
         candidates = self._select_missing_nodes(node_names) if node_names else self._list_missing_nodes()
         rule_set = self._editor.adopt(self._editor.read_rules(), [node.levels for node in candidates]).rule_set
         indexed_ids = {node.id for node in self._inventory.nodes}
-        nodes, unconfirmed_ids = [], []
+        nodes, unconfirmed_ids, retained_ids = [], [], []
         for candidate in candidates:
             removed_node = self._collect_node_data(candidate, rule_set)
             if not self._has_data_to_forget(removed_node) and candidate.id not in indexed_ids:
-                continue
-            if self._may_exist_elsewhere(removed_node):
+                retained_ids += [candidate.id] if removed_node.documents else []
+            elif self._may_exist_elsewhere(removed_node):
                 unconfirmed_ids.append(candidate.id)
             else:
                 nodes.append(removed_node)
         notes = []
+        if retained_ids:
+            notes.append(
+                f"node {format_names(retained_ids)} is forgotten, but the original values of its overridden keys are"
+                " kept in case it returns; to delete them too, pass `remove` and `erase`"
+            )
         if unconfirmed_ids:
             node_list = format_names(unconfirmed_ids)
             message = (
@@ -161,7 +170,7 @@ class RemovedNodeCleaner:
             if node_names:
                 raise error
             notes.append(str(error))
-        unknown_ids = {node.id for node in candidates} - {removed_node.node.id for removed_node in nodes}
+        unknown_ids = {node.id for node in candidates} - {*retained_ids, *(removed.node.id for removed in nodes)}
         if node_names and unknown_ids:
             raise SettingsError(
                 f"no data is stored for node {format_names(sorted(unknown_ids))}, so there is nothing to forget",
@@ -336,7 +345,7 @@ class RemovedNodeCleaner:
             records = [by_name[data_source] for by_name in local_records.values() if data_source in by_name]
             retained_keys = _find_overridable_keys(records, values, overrides).union(retained.get(data_source, ()))
             # Always remove the uid, so that the retained keys are no longer recognized as a node.
-            retained_keys.discard("uid")
+            retained_keys = set() if self._erase else retained_keys - {"uid"}
             removable_keys = values.keys() - retained_keys
 
             # The digests are used to detect concurrent writes when the documents are cleared.
