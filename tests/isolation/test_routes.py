@@ -78,7 +78,10 @@ def test_nodes_of_an_environment_that_configdb_has_lost_are_not_found(state: Pat
         registry.register(CHANGE_INFO, "blue", 7, {"globals": None})
     with open_services(state, KEYSTONE) as services:
         reply = send(services.admin, "GET", "/v1.0/blue/environments/7/nodes", {"HTTP_X_AUTH_TOKEN": "operator"})
-    assert (reply.status, reply.json["error"]["message"]) == (404, "ConfigDB has no environment 7")
+    assert (reply.status, reply.json["error"]["message"]) == (
+        404,
+        "ConfigDB has no such environment, level or data source",
+    )
 
 
 def test_only_the_root_and_the_health_check_of_configdb_are_open() -> None:

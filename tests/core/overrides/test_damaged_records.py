@@ -15,6 +15,7 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, compress_json, decomp
 from configdb_sync.basics.hiera.writer import OriginalText
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rule_set import DamagedRulesError, RuleSet
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.sync.decide.decision import Decision
 from configdb_sync.core.sync.write import apply
 from configdb_sync.core.sync.write.file_content import PreparedWrite, prepare_write
@@ -192,7 +193,9 @@ def test_forget_keeps_the_values_of_a_file_whose_records_are_unreadable(cloud: C
     execute(cloud, sa.update(RECORDS).values(body=b"damaged"))
     cloud.remove_node(1)
     assert cloud.env.nodes.forget(remove=True).forgotten_ids == ("1",)
-    assert read_values(cloud, "astute")["nova"] == OWN_NOVA
+    with cloud.env.session.open_client() as client:
+        definition_id = OverrideStorage.open(client, cloud.environment_id).definitions["astute"]
+        assert client.get_values(cloud.environment_id, (("nodes", "1"),), definition_id)["nova"] == OWN_NOVA
 
 
 @pytest.mark.sample("nova.port-2-block0", "nova.port-Absent.ABSENT-block2")

@@ -139,3 +139,13 @@ def test_tenant_follows_the_pages(cloud: Cloud) -> None:
     second = get_as_tenant(cloud.env.session, "admin", first["nodes_next"].removeprefix("/v1.0/admin")).json
     assert [node["id"] for node in first["nodes"] + second["nodes"]] == ["1", "2"]
     assert (second["nodes"][0]["values"], second["nodes_next"]) == ({"workers": 2}, None)
+
+
+def test_another_name_of_the_overridden_setting_is_pending_too(cloud: Cloud) -> None:
+    names = ("default_log_levels", "nova::logging::default_log_levels")
+    cloud.write(2, "globals", {name: {"amqp": "WARN"} for name in names})
+    cloud.sync()
+    cloud.env.overrides.set("default_log_levels.amqp", "INFO", node=2)
+    with open_admin_endpoint(cloud.env.session) as api:
+        node = api.get(f"{URL}?key={names[1]}").json["nodes"][1]
+    assert (node["values"], node["states"]) == ({names[1]: {"amqp": "INFO"}}, {names[1]: ["pending"]})
