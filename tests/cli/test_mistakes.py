@@ -150,7 +150,8 @@ def test_every_command_that_changes_overrides_takes_sync() -> None:
     for path, command in LEAF_COMMANDS.items():
         flags = {flag for option in command.params if isinstance(option, click.Option) for flag in option.opts}
         # These change values, which a sync replaces with the nodes' own.
-        if {"--reason", "--dry-run"} <= flags and path not in {("config", "set"), ("config", "del")}:
+        changes_no_rule = path in {("config", "set"), ("config", "del")} or "--erase" in flags
+        if {"--reason", "--dry-run"} <= flags and not changes_no_rule:
             assert "--sync" in flags, path
 
 

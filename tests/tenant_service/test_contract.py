@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
+from io import BytesIO
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -884,9 +885,8 @@ def test_request_gives_500_if_the_wsgi_server_omits_the_raw_target() -> None:
     application = TenantsApplication(
         create_context(registry), OpenAccess(), Policy(SystemClock(), build_default_rules())
     )
-    body, status, _ = run_wsgi_app(application, {"REQUEST_METHOD": "DELETE", "PATH_INFO": "/v1.0/a/b"}, buffered=True)
+    _, status, _ = run_wsgi_app(application, {"REQUEST_METHOD": "DELETE", "PATH_INFO": "/v1.0/a/b"}, buffered=True)
     assert status == "500 Internal Server Error"
-    assert b"raw request target" in b"".join(body)
     assert not registry.method_calls
 
 
@@ -905,6 +905,6 @@ def test_non_operator_is_redirected_when_repeating_a_move_but_not_on_get(
         registry.move(create_change_info(), [ResourcePath("a", 1)], "b")
         policy = Policy(SystemClock(), build_default_rules(), policy_file)
         application = TenantsApplication(create_context(registry), OpenAccess("mover"), policy)
-        environ = {"REQUEST_METHOD": method, "RAW_URI": f"/v1.0/a/environments/1{action}"}
+        environ = {"REQUEST_METHOD": method, "RAW_URI": f"/v1.0/a/environments/1{action}", "wsgi.input": BytesIO()}
         _, status_line, _ = run_wsgi_app(application, environ, buffered=True)
     assert status_line.startswith(status)

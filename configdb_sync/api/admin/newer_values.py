@@ -33,8 +33,7 @@ def _sync_newer_nodes(session: Session, environment_id: int) -> Iterable[ConfigD
     options = replace(build_run_options(session.settings, environment_id, node_changes="keep"), writes_files=False)
     with open_run(session, source, options) as run:
         plan = run.plan()
-    if node_ids := {str(problem.node) for problem in plan.problems if isinstance(problem, NewerThanBackupError)}:
-        options = replace(options, within=frozenset(node_ids))
+    if any(isinstance(problem, NewerThanBackupError) for problem in plan.problems):
         with open_run(session, source, options) as run:
             SyncJob(session, options).execute(run)
     unread_ids = [*plan.missing_ids, *(node.node for node in plan.nodes if node.is_skipped and not node.is_undeployed)]

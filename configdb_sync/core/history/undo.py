@@ -60,7 +60,7 @@ def _find_change_to_undo(storage: OverrideStorage, rule_set: RuleSet, revision: 
     if change.is_erased:
         raise NoSuchEntryError(
             f"change {change.revision} cannot be undone, because the values that it needs have been erased",
-            hint="set the value that you want with `configdb-sync override set`",
+            hint="set a new value instead",
         )
     if isinstance(change, ArchivedChange):
         raise NoSuchEntryError(

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
+from functools import cache
 
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.blocks import LargeBlockCache
@@ -28,7 +29,8 @@ from configdb_sync.core.overrides.adoption import Adoption, plan_adoption
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.ledger import KeyDigest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.parse.disputed_values import accept_disputed_values
+from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.parse.disputed_values import accept_disputed_values, predict_accepted_rules
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor, may_need_update
 from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.report.warnings import OverrideWarning
@@ -391,6 +393,15 @@ class Run(RunInputs):
             with self.open_editor(check_writable=remote.check_name) as editor:
                 return editor.store_adoption(paths)
 
+        def load_unread_ids() -> set[str]:
+            node_ids = list_indexed_ids(remote.root_bookkeeping)
+            return {node_id for node_id in node_ids if any(item.restored for item in records.load(node_id).values())}
+
+        @cache
+        def load_accepted_rules() -> list[Rule] | None:
+            with self.open_editor(dry_run=True) as editor:
+                return predict_accepted_rules(editor, load_unread_ids)
+
         context = RunContext(
             run=replace(self, options=options),
             remote=remote,
@@ -400,6 +411,7 @@ class Run(RunInputs):
             fingerprints=records.load_fingerprints(),
             approved_changes=approved_changes,
             erased_ids=ErasedNodeStore(self.database, options.environment).load(),
+            load_accepted_rules=load_accepted_rules,
         )
         return context, node_ids
 

@@ -108,6 +108,8 @@ def test_old_versions_and_unused_blocks_are_deleted(make_server: Callable[..., A
     api.request_ok("PUT", CLUSTER + "/values", build_document(0))
     for number in range(10):
         api.request_ok("PUT", NODE + "/values", build_document(number))
+    assert [entry["version"] for entry in api.request_ok("GET", NODE + "/values/history")] == [10, 9, 8, 7, 6]
+    assert [api.delete(f"{NODE}/values/history/{number}").status_code for number in (10, 11, 7)] == [409, 404, 204]
     assert [entry["version"] for entry in api.request_ok("GET", NODE + "/values/history")] == [10, 9, 8]
     assert api.get(NODE + "/values?version=7").status_code == 404
     assert api.request_ok("GET", NODE + "/values?version=8") == build_document(7)

@@ -74,7 +74,7 @@ def test_old_changes_are_archived_in_batches_until_they_are_too_old(storage: Ove
     record(storage, 10)
     assert [change.revision for change in storage.read_rules().history] == [9, 10]
     assert list_revisions(storage) == [10, 9, 8, 7, 6, 5, 4, 3]
-    assert len(list(iter_version_contents(storage.client, locate_archive(storage), "values"))) == 4
+    assert len(list(iter_version_contents(storage.client, locate_archive(storage), "values"))) == 1
 
 
 def test_size_of_the_archive_is_limited(storage: OverrideStorage, monkeypatch: pytest.MonkeyPatch) -> None:

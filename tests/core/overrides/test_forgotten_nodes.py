@@ -66,6 +66,7 @@ def test_repeating_names_what_is_kept_until_it_is_erased(cloud: Cloud, names: tu
     assert find_leftovers() == (True, True)
     assert cloud.cli("node", "forget", *names, "--delete", "--erase").code == 0
     assert find_leftovers() == (False, False)
+    assert not cloud.env.find_stored("*", value="CANARY", exact=True).matches
     assert "original values" not in cloud.cli("node", "forget").out
 
 

@@ -133,6 +133,35 @@ def test_any_newer_override_is_kept_until_the_operator_chooses(
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("choice", ["node", "configdb"])
+@pytest.mark.parametrize("change", ["changed", "removed", "added", "option changed", "new key", "leaf of a mapping"])
+def test_new_and_unread_nodes_get_what_the_others_keep(cloud: Cloud, change: str, choice: str) -> None:
+    def read_overrides(node_id: int) -> list[Any]:
+        astute = cloud.read(node_id)
+        return [*map(astute.get, ("workers", "nova", "extra", "limits")), cloud.read(node_id, "override/node")]
+
+    rules, path = cloud.env.overrides, cloud.root.with_name("backup.tgz")
+    cloud.add_node(3)
+    rules.set_many({"workers": 4, "limits": {"a": 1, "b": 2}}, all_nodes=True, new_key=True)
+    rules.set(OPTION, 20, role="compute")
+    cloud.sync()
+    expected = {"configdb": read_overrides(2)}
+    assert cloud.cli("admin", "backup", path).code == 0
+    CHANGES[change](rules)
+    cloud.sync()
+    expected["node"] = read_overrides(2)
+    offline = (cloud.root / "node-3").rename(cloud.root.with_name("offline"))
+    assert cloud.cli("admin", "restore", path, "--replace").code == 0
+    offline.rename(cloud.root / "node-3")
+    cloud.add_node(4)
+    deploy(cloud, 1, 2, 3, 4)
+    assert list(map(read_overrides, (2, 3, 4))) == [expected["node"]] * 3
+    assert cloud.cli("sync", f"--accept-{choice}").code == 0
+    deploy(cloud, 1, 2, 3, 4)
+    assert list(map(read_overrides, (2, 3, 4))) == [expected[choice]] * 3
+
+
+@pytest.mark.slow
 def test_a_restore_writes_no_file_and_names_the_nodes_that_differ_or_cannot_be_read(cloud: Cloud) -> None:
     rules, path = cloud.env.overrides, cloud.root.with_name("backup.tgz")
     rules.set("workers", 4, all_nodes=True)

@@ -89,14 +89,20 @@ def test_one_request_is_one_change_and_repeating_it_changes_nothing(cloud: Cloud
     (change,) = read_rules(cloud).history
     assert (change.author, change.reason, len(change.added)) == ("anonymous", "ticket 7", 2)
     (entry,) = list_audit_entries(api)
-    assert entry["details"] == {"name": "ansible", "change": 1}
+    assert entry["details"] == {
+        "name": "ansible",
+        "change": 1,
+        "keys": ["nova.port", "workers"],
+        "key_count": 2,
+        "reason": "ticket 7",
+    }
 
 
 def test_history_tells_a_removal_from_a_change(cloud: Cloud, api: AdminEndpoint) -> None:
     put(api, PORT, WORKERS)
     put(api, WORKERS | {"value": 5})
-    entries = cloud.cli("history", "list", "--key", "nova.port", "--format", "json").json["entries"]
-    assert [entry["summary"].partition(" for ")[0] for entry in entries] == [
+    entries = cloud.cli("history", "list", "--format", "json").json["entries"]
+    assert [entry["summary"].partition(" for ")[0] for entry in entries if entry["type"] == "change"] == [
         "workers, nova.port (removed)",
         "nova.port, workers",
     ]

@@ -1,7 +1,7 @@
 """Store the values that the nodes keep after a restore as rules. See ``render.disputes``."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -25,32 +25,59 @@ from configdb_sync.errors import AmbiguousError
 def accept_disputed_values(editor: OverrideEditor, node_ids: Collection[str]) -> None:
     """Change the rules so that they give these nodes their disputed values. Raises ``AmbiguousError`` if none can."""
     absent_ids = {*editor.inventory.missing_ids, *editor.inventory.removed_ids}
-    present = [node for node in editor.inventory.nodes if node.id not in absent_ids]
-    top_keys = {dispute.key[0] for node in present for dispute in editor.storage.read_ledger(node.levels).disputes}
-    if not top_keys:
+    nodes = _read_disputed_keys(editor)
+    if not nodes:
         return
-    nodes = list(editor.read_nodes(present, top_keys))
 
     def edit(rule_set: RuleSet) -> list[Rule | Proposal]:
-        wanted: dict[KeyPath, dict[str, Rule | None]] = defaultdict(dict)
-        for data in (data for data in nodes if data.node.id in node_ids):
-            keys = [dispute.key for dispute in render(data, rule_set, editor.now).disputes]
-            for key in {*keys}.difference(*map(_list_implied_keys, keys)):
-                wanted[key][data.node.id] = _build_node_rule(data, key, editor)
-        outdated = {
-            rule
-            for rule in rule_set.rules
-            for key, node_rules in wanted.items()
-            if is_prefix(key, rule.key) and _list_node_ids(rule, nodes) <= node_rules.keys()
-        }
-        rules = (rule for node_rules in wanted.values() for rule in _widen_scopes(node_rules, nodes, rule_set.rules))
-        proposals = [Proposal(rule, new_key=True, new_node=True, change_type=True, interpolate=True) for rule in rules]
-        outdated |= {rule for rule in rule_set.rules if any(item.rule.replaces(rule) for item in proposals)}
-        return [*(rule for rule in rule_set.rules if rule not in outdated), *proposals]
+        kept, added = _plan_rules(editor, rule_set, nodes, node_ids)
+        return [
+            *kept,
+            *(Proposal(rule, new_key=True, new_node=True, change_type=True, interpolate=True) for rule in added),
+        ]
 
     request = ChangeRequest("sync --accept-node", edit, "kept after a restore", ownership=Ownership.TAKE)
     for error in replace(editor, confirm=partial(_check_nodes_keep_values, absent_ids)).change(request).errors:
         raise error
+
+
+def predict_accepted_rules(editor: OverrideEditor, load_unread_ids: Callable[[], Collection[str]]) -> list[Rule] | None:
+    """Return the rules that the nodes agree on which have been read since a restore, or None if no key is disputed."""
+    nodes = _read_disputed_keys(editor)
+    if not nodes:
+        return None
+    unread_ids = load_unread_ids()
+    nodes = [data for data in nodes if data.node.id not in unread_ids]
+    kept, added = _plan_rules(editor, editor.read_rules(), nodes, {data.node.id for data in nodes})
+    return [*kept, *added]
+
+
+def _read_disputed_keys(editor: OverrideEditor) -> list[NodeData]:
+    """Return the data of the present nodes for the keys that any of them disputes."""
+    absent_ids = {*editor.inventory.missing_ids, *editor.inventory.removed_ids}
+    present = [node for node in editor.inventory.nodes if node.id not in absent_ids]
+    top_keys = {dispute.key[0] for node in present for dispute in editor.storage.read_ledger(node.levels).disputes}
+    return list(editor.read_nodes(present, top_keys)) if top_keys else []
+
+
+def _plan_rules(
+    editor: OverrideEditor, rule_set: RuleSet, nodes: Sequence[NodeData], node_ids: Collection[str]
+) -> tuple[list[Rule], list[Rule]]:
+    """Return the rules to keep and the rules to add, so that these nodes get their disputed values."""
+    wanted: dict[KeyPath, dict[str, Rule | None]] = defaultdict(dict)
+    for data in (data for data in nodes if data.node.id in node_ids):
+        keys = [dispute.key for dispute in render(data, rule_set, editor.now).disputes]
+        for key in {*keys}.difference(*map(_list_implied_keys, keys)):
+            wanted[key][data.node.id] = _build_node_rule(data, key, editor)
+    outdated = {
+        rule
+        for rule in rule_set.rules
+        for key, node_rules in wanted.items()
+        if is_prefix(key, rule.key) and set() < _list_node_ids(rule, nodes) <= node_rules.keys()
+    }
+    added = [rule for node_rules in wanted.values() for rule in _widen_scopes(node_rules, nodes, rule_set.rules)]
+    outdated |= {rule for rule in rule_set.rules if any(new.replaces(rule) for new in added)}
+    return [rule for rule in rule_set.rules if rule not in outdated], added
 
 
 def _check_nodes_keep_values(absent_ids: set[str], preview: ChangeResult) -> None:

@@ -8,6 +8,7 @@ overridden keys, unless the operator erases them. Levels above the node, and oth
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import product
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import Document, Json, hash_document
@@ -376,8 +377,16 @@ class RemovedNodeCleaner:
             except ConfigDBSyncError as error:
                 errors.append(error.with_context(node=removed_node.node.id, data_source=document.data_source))
         if not errors:
+            if self._erase and self._client.keeps_versions and removed_node.node.levels:
+                self._delete_earlier_versions(removed_node.node.levels)
             self._remove_records(removed_node)
         return errors
+
+    def _delete_earlier_versions(self, levels: LevelPath) -> None:
+        for source, kind in product(self._storage.data_sources, (VALUES, OVERRIDES)):
+            address = self._build_address(levels, source)
+            for version in changes.list_versions(self._client, address, kind)[1:2]:
+                self._client.delete_versions(address.env, levels, address.definition, kind, version.number)
 
     def _clear_document(self, levels: LevelPath, document: StaleDocument, kind: str) -> None:
         """Empty the values or overrides, except for retained keys. Raises ``ConcurrentChangeError`` if they changed."""

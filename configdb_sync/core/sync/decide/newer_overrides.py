@@ -38,6 +38,24 @@ def add_disputes(rendering: Rendering, documents: Mapping[str, NodeValues], stag
     return replace(data, ledger=replace(data.ledger, disputes=disputes), found=found)
 
 
+def inherit_disputes(rendering: Rendering, accepted: Rendering, documents: Mapping[str, NodeValues]) -> NodeData:
+    """Return the data of a node whose files are new, with the values that the other nodes have kept.
+
+    Otherwise, this node alone would get the backup's password. ``accepted`` is its rendering with the others' values.
+    """
+    data = rendering.data
+    own_keys = [key for node_values in documents.values() for key in node_values.source.marker.keys]
+    own_keys += (dispute.key for dispute in rendering.disputes)
+    changed_rules = {*rendering.used_rules} ^ {*accepted.used_rules}
+    keys = {rule.key for rule in changed_rules if not overlaps_any(rule.key, own_keys)}
+    disputes = frozenset(rendering.disputes).union(build_dispute(key, rendering.used_rules) for key in keys)
+    found = {
+        name: replace_leaves(values, {key: get_value(accepted.effective, (name, *key)) for key in keys}, values)
+        for name, values in rendering.effective.items()
+    }
+    return replace(data, ledger=replace(data.ledger, disputes=disputes), found=found) if keys else data
+
+
 def _iter_newer_leaves(source: SourceDocument, rendering: Rendering) -> Iterator[KeyPath]:
     """Yield the leaves that a sync would change, and whose overrides in the file are not those of the backup."""
     values, effective = source.file_values, rendering.effective.get(source.data_source, {})

@@ -30,7 +30,7 @@ from configdb_sync.core.sync.attribute.evidence import NODE_LISTS
 from configdb_sync.core.sync.attribute.lost_records import has_lost_base_values
 from configdb_sync.core.sync.attribute.overridden_leaves import iter_written_changes
 from configdb_sync.core.sync.attribute.plugin_copies import correct_globals, follow_copies
-from configdb_sync.core.sync.decide.newer_overrides import add_disputes
+from configdb_sync.core.sync.decide.newer_overrides import add_disputes, inherit_disputes
 from configdb_sync.core.sync.node_log import log_step
 from configdb_sync.core.sync.options import Accept
 from configdb_sync.core.sync.read.node import OpenNode
@@ -89,6 +89,11 @@ def render_rules(
     if prefers_backup:
         ledger = replace(ledger, disputes=frozenset())
     rendering = render(replace(data, ledger=ledger), rule_set, rules.now)
+    is_new = rule_set.revision and not node.records.local
+    may_inherit = (is_new or is_restored) and node.options.stage and not prefers_backup
+    if may_inherit and (accepted_rules := node.context.load_accepted_rules()) is not None:
+        accepted = render(data, replace(rule_set, rules=tuple(accepted_rules)), rules.now)
+        rendering = render(inherit_disputes(rendering, accepted, documents), rule_set, rules.now)
     if is_restored and not prefers_backup:
         rendering = render(add_disputes(rendering, documents, node.options.stage), rule_set, rules.now)
     return rule_set, rendering

@@ -10,6 +10,7 @@ from configdb_sync.basics.common.optional_steps import OptionalSteps
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.sync.diff import DiffMemo
 from configdb_sync.core.sync.limits import CircuitBreaker, Deadline
 from configdb_sync.core.sync.options import RunOptions
@@ -69,6 +70,7 @@ class RunContext:
         tracked_keys: The digests of the overridden keys whose deployment state is tracked, by node ID. None if this
             sync does not track deployment states.
         erased_ids: The nodes that were marked as erased when the run began. See ``store.erased_nodes``.
+        load_accepted_rules: See ``predict_accepted_rules``.
     """
 
     run: RunInputs
@@ -80,6 +82,7 @@ class RunContext:
     approved_changes: frozenset[UnsafeChange] = frozenset()
     tracked_keys: Mapping[str, Mapping[KeyPath, str]] | None = None
     erased_ids: frozenset[str] = frozenset()
+    load_accepted_rules: Callable[[], Sequence[Rule] | None] = lambda: None
     breaker: CircuitBreaker = field(default_factory=CircuitBreaker)
     diff_memo: DiffMemo = field(default_factory=DiffMemo, repr=False)
 

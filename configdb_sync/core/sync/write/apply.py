@@ -147,10 +147,12 @@ class NodeApplier:
         rendering, data_sources = self.work.rendering, list(self.active)
         if rendering is None or not data_sources:
             return
+        # A disputed value exists only in the stored blocks, so it cannot wait for the stage that writes its file.
+        disputed_sources = {name for names in rendering.disputes.values() for name in names}.difference(data_sources)
         try:
             with self.context.deadline.time_step("render"):
                 storage, revision = self.context.remote.overrides, self.work.rule_set.revision
-                if storage.write_rendering(rendering, revision, data_sources):
+                if storage.write_rendering(rendering, revision, [*data_sources, *disputed_sources]):
                     self.is_ledger_changed = True
                     self.context.rules.rerender_if_rules_changed(storage, rendering, revision, data_sources)
         except ConfigDBSyncError as error:
