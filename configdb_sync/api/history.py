@@ -71,7 +71,7 @@ class History:
         If ConfigDB is unavailable, the sync runs are still returned, and the error is added to ``Log.errors``.
 
         Args:
-            limit: The maximum number of entries. The default is 20, or no limit if ``since`` is given.
+            limit: The maximum number of entries. The default is 20, or no limit if ``since`` or ``key`` is given.
             since: Return only the entries since this time. A duration such as ``"8h"`` is counted back from now.
             key: Return only the changes to this key, to its parents or to the keys inside it, and no sync runs. These
                 include Fuel's changes and the manual edits that syncs have uploaded.
@@ -80,7 +80,7 @@ class History:
             raise SettingsError(f"the limit {limit} is not positive", hint="give 1 or more")
         start_time = None if since is None else parse_past_time(since, "`since`", self.session.clock.now())
         key_path = None if key is None else parse_key(key)
-        limit = limit or (_DEFAULT_LIMIT if start_time is None else _NO_LIMIT)
+        limit = limit or (_DEFAULT_LIMIT if start_time is None and key is None else _NO_LIMIT)
         selected_environment_id = self.session.settings.env if self.environment_id is None else self.environment_id
         with self._open_run_store() as run_store:
             runs = () if key_path else run_store.list_recent(selected_environment_id, limit, since=start_time)
@@ -156,11 +156,13 @@ class History:
     def erase(self, key: str | Sequence[str], *, reason: str | None = None, dry_run: bool = False) -> Erasure:
         """Erase a key's earlier values, and their copies under other keys. The current values are kept.
 
-        Check ``remaining`` in the result, which lists the places that still need an earlier value.
+        Check ``remaining`` in the result, which lists the places that still need an earlier value. If there are any,
+        nothing has been erased.
 
         Raises:
             BusyError: A sync or a rollout is running.
-            SettingsError: A rollout is unfinished.
+            SettingsError: A rollout is unfinished, or no value of the key is stored.
+            NodeError: A node's rollback copies could not be reached.
             ConfigDBError: A request to ConfigDB failed. It is safe to call the method again.
         """
         environment_id = self.get_default_environment_id()

@@ -93,7 +93,7 @@ def history() -> None:
     "--limit",
     type=click.IntRange(1, 100_000),
     metavar="N",
-    help="Maximum number of entries to show.  [default: 20, or no limit with --since]",
+    help="Maximum number of entries to show.  [default: 20, or no limit with --since or --key]",
 )
 @click.option("--since", metavar="TIME", help="Show only entries since this time, such as 12h, 7d or 2027-03-01.")
 @key_option("Show the changes to this key, its parents or its subkeys, including those by Fuel and by hand.")
@@ -140,13 +140,14 @@ def list_entries(
 
 
 def _erase(env_history: History, key: str, *, reason: str | None, dry_run: bool, yes: bool) -> ExitCode:
+    result = None
     if dry_run or not yes:
-        show_erasure(env_history.erase(key, dry_run=True), "To erase")
-        if dry_run or not ask_for_confirmation("Erase these values for good?", yes=yes):
-            return ExitCode.OK
-    result = env_history.erase(key, reason=reason)
-    show_erasure(result, "Erased")
-    return ExitCode.PARTIAL if result.remaining else ExitCode.OK
+        result = env_history.erase(key, dry_run=True)
+        show_erasure(result, "To erase")
+    if not (dry_run or (result and result.remaining)) and ask_for_confirmation("Erase them for good?", yes=yes):
+        result = env_history.erase(key, reason=reason)
+        show_erasure(result, "Erased")
+    return ExitCode.PARTIAL if result and result.remaining else ExitCode.OK
 
 
 @history.command("show", example="configdb-sync history show last --env 1")

@@ -218,13 +218,19 @@ def show_log(log: Log, output: TableOutput, *, by_key: bool) -> None:
 
 def show_erasure(erasure: Erasure, verb: str) -> None:
     """Print what is erased, and what is left."""
-    places = ", ".join(f"{place}: {count}" for place, count in erasure.counts.items())
-    lines = [f"{verb}: {format_count(len(erasure.values.leaves), 'earlier value')}{places and f' ({places})'}."]
-    lines += (f"Kept, because it is current: {text}" for text in erasure.current)
-    lines += (f"Still has an earlier value: {text}" for text in erasure.remaining)
     if erasure.remaining:
-        lines.append("Sync and deploy the nodes, or forget those that are gone. Then erase the keys above.")
-    show_escaped_lines([*lines, f"Not erased: {OUT_OF_REACH}."])
+        lines = ["Nothing can be erased while an earlier value is still in use:"]
+        lines += (f"  {text}" for text in erasure.remaining)
+        lines.append(
+            "Sync and deploy the nodes, forget those that are gone, and remove expired rules. Change any other key"
+            " that has the value, and let tools send their raw documents again. Then repeat this command."
+        )
+    else:
+        places = ", ".join(f"{place}: {count}" for place, count in erasure.counts.items())
+        lines = [f"{verb}: {format_count(len(erasure.values.leaves), 'earlier value')}{places and f' ({places})'}."]
+        lines += (f"Kept, because it is current: {text}" for text in erasure.current)
+        lines.append(f"Not erased: {OUT_OF_REACH}.")
+    show_escaped_lines(lines)
 
 
 def show_details(details: RunDetails | ChangeDetails, output: TableOutput) -> None:
@@ -362,6 +368,8 @@ def _summarize_run(run: StoredRun) -> str:
 
 
 def _summarize_entry(entry: ChangeEntry) -> str:
+    if entry.change.is_erased and not entry.change.keys:
+        return f"the earlier values of {format_names(format_key(item.key) for item in entry.key_changes)}"
     takeover_text = f"{format_count(len(entry.taken_over), 'rule')} taken over" if entry.taken_over else ""
     return "; ".join(filter(None, [_summarize_change(entry.change), takeover_text])) or "no rules"
 

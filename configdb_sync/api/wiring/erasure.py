@@ -2,7 +2,6 @@
 
 import socket
 from contextlib import closing
-from dataclasses import replace
 
 from configdb_sync.api.wiring.override_access import open_editor
 from configdb_sync.api.wiring.session import Session
@@ -13,7 +12,7 @@ from configdb_sync.configdb.server.schema import erase_deleted_documents
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.history.erasure import Erasure, erase, plan_erasure
 from configdb_sync.core.overrides.validate.values import check_reason
-from configdb_sync.errors import SettingsError
+from configdb_sync.errors import NodeError, SettingsError
 from configdb_sync.infrastructure.store.erasure import erase_deleted_rows
 from configdb_sync.infrastructure.store.lease import lock_rollout
 
@@ -47,10 +46,18 @@ def erase_earlier_values(session: Session, environment_id: int, key: KeyPath, re
                 hint=f"finish it with `configdb-sync deploy --env {environment_id}`",
             )
         with open_editor(session, environment_id) as editor:
-            result = erase(editor, database, plan_erasure(editor, database, key), reason)
+            result = plan_erasure(editor, database, key)
+            if result.remaining:
+                return result
+            if result.values.leaves:
+                erase(editor, database, result, reason)
             node_ids = [node.id for node in editor.inventory.nodes]
-        errors = filter(None, services.reduce_backups(node_ids).values()) if services else ()
-        lines = [f"possibly the rollback copies on {line}" for line in format_problems(errors)]
         erase_deleted_rows(database, _RETRY_HINT)
-    erase_deleted_documents(session.configdb_database_url, _RETRY_HINT)
-    return replace(result, remaining=[*result.remaining, *lines])
+        erase_deleted_documents(session.configdb_database_url, _RETRY_HINT)
+        if errors := list(filter(None, services.reduce_backups(node_ids).values() if services else ())):
+            problems = "; ".join(format_problems(errors))
+            raise NodeError(
+                f"the values were erased on the master, but not in the nodes' rollback copies: {problems}",
+                hint=f"when the nodes are online, {_RETRY_HINT}",
+            )
+    return result

@@ -216,6 +216,7 @@ def _iter_url_secrets(text: str) -> Iterator[str]:
 
 
 def list_spellings(secret: str) -> set[str]:
-    """Return a secret as it may appear in other text: unchanged, in a URL, and in JSON."""
+    """Return a secret as it may appear in other text: unchanged, in a URL, in JSON and in YAML."""
     in_json = (json.dumps(secret, ensure_ascii=is_ascii)[1:-1] for is_ascii in (False, True))
-    return {secret, *in_json, *(encode(secret, safe="", errors="replace") for encode in (quote, quote_plus))}
+    in_url = (encode(secret, safe="", errors="replace") for encode in (quote, quote_plus))
+    return {secret, secret.replace("'", "''"), *in_json, *in_url}

@@ -6,8 +6,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, dumps_canonical
-from configdb_sync.basics.common.masking import MIN_COPY_LENGTH, contains_mask
-from configdb_sync.basics.common.secret_patterns import list_spellings
+from configdb_sync.basics.common.masking import MIN_COPY_LENGTH, contains_mask, is_secret_path
+from configdb_sync.basics.common.secret_patterns import is_distinctive, is_secret_name, list_spellings
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, iter_leaves, replace_value
 from configdb_sync.core.overrides.model.history_entries import Change
@@ -27,7 +27,7 @@ class EarlierValues:
     """The values that a key, or a key inside it, used to have.
 
     Attributes:
-        texts: The strings in these values that are long enough to be recognized under other keys too.
+        texts: The strings in these values that are unusual enough to be recognized under other keys too.
     """
 
     key: KeyPath
@@ -42,7 +42,7 @@ class EarlierValues:
         for data in stored:
             (current if data.place in CURRENT_PLACES else others).update(_iter_key_leaves(data.document, key))
         texts = _collect_texts(others) - _collect_texts(current)
-        spellings = (spelling for text in texts if len(text) >= MIN_COPY_LENGTH for spelling in list_spellings(text))
+        spellings = (spelling for text in texts if _is_recognizable(key, text) for spelling in list_spellings(text))
         return cls(key, frozenset(others - current), frozenset(spellings))
 
     def is_in_text(self, text: str) -> bool:
@@ -92,6 +92,11 @@ class EarlierValues:
             return text if self.erase(document) == document else ERASED
         # A shortened value may have only a part of the secret.
         return ERASED if self.is_in_text(text) or ("…" in text and item.concerns(self.key)) else text
+
+
+def _is_recognizable(key: KeyPath, text: str) -> bool:
+    """Return whether any string that contains ``text`` counts as a copy. For a password, an ordinary word does too."""
+    return is_distinctive(text) or (is_secret_path(key) and len(text) >= MIN_COPY_LENGTH and not is_secret_name(text))
 
 
 def _iter_key_leaves(document: Document, key: KeyPath) -> Iterator[Leaf]:

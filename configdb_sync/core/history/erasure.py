@@ -20,7 +20,7 @@ from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.key_changes import KeyChange
 from configdb_sync.core.sync.cleanup.stored_data import Place, iter_stored_data, nest_value
 from configdb_sync.core.sync.uploads import rewrite_uploads
-from configdb_sync.errors import ConcurrentChangeError
+from configdb_sync.errors import ConcurrentChangeError, SettingsError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.erasure import delete_stored_diffs
 from configdb_sync.infrastructure.store.records import Record, update_records
@@ -28,7 +28,7 @@ from configdb_sync.infrastructure.store.text_search import delete_rows_with_text
 from configdb_sync.infrastructure.store.uploads import UploadStore
 
 _VERSION_KINDS = {Place.EARLIER_VALUES: VALUES, Place.EARLIER_OVERRIDES: OVERRIDES}
-_ERASABLE_PLACES = frozenset({*_VERSION_KINDS, Place.HISTORY, Place.EDIT})
+_ERASABLE_PLACES = frozenset({*_VERSION_KINDS, Place.HISTORY, Place.EDIT, Place.TEXT})
 
 
 @dataclass(frozen=True)
@@ -38,7 +38,8 @@ class Erasure:
     Attributes:
         counts: The number of erased copies in each kind of place.
         current: The key's current values, which are kept. Each line has a masked value and its places.
-        remaining: The places that still need an earlier value, such as a node that has not been synced.
+        remaining: The places that still need an earlier value, such as a node that has not been synced. If there
+            are any, nothing is erased, because a later erasure would no longer know what to look for.
         versions: The newest version that is deleted, by level, data source and kind of document.
     """
 
@@ -71,6 +72,13 @@ def plan_erasure(editor: OverrideEditor, database: Database, key: KeyPath) -> Er
             counts[data.place] += 1
             if data.version:
                 versions.setdefault((data.levels, data.data_source, _VERSION_KINDS[data.place]), data.version)
+    if not (values.leaves or current):
+        raise SettingsError(
+            f"no value is stored for {format_key(masker.mask_path(key))}",
+            hint="check the key's name with `configdb-sync history list`",
+        )
+    for name in list_tables_with_text(database, editor.storage.environment_id, values.is_in_text, lasting=True):
+        remaining[f"the state database's table {name}"].append("/")
     return Erasure(values, counts, _format_places(current), _format_places(remaining), versions)
 
 
@@ -79,27 +87,26 @@ def _format_places(levels_by_text: Mapping[str, Sequence[str]]) -> list[str]:
     return [line.removesuffix(" at /") for line in lines]
 
 
-def erase(editor: OverrideEditor, database: Database, erasure: Erasure, reason: str | None) -> Erasure:
+def erase(editor: OverrideEditor, database: Database, erasure: Erasure, reason: str | None) -> None:
     """Carry out an erasure, and record it in the history. It is safe to start again after an error."""
     storage, values, environment_id = editor.storage, erasure.values, editor.storage.environment_id
 
-    def erase_edits(_node_id: str, record: Record) -> Record:
+    def erase_in_record(_node_id: str, record: Record) -> Record:
         edits = {key: nest_value(key, value) for key, value in record.values_before_edits.items()}
         kept = {key: record.values_before_edits[key] for key, edit in edits.items() if values.erase(edit) == edit}
-        return replace(record, values_before_edits=kept)
+        texts = {key: saved for key, saved in record.original_texts.items() if not values.is_in_text(saved.text)}
+        return replace(record, values_before_edits=kept, original_texts=texts)
 
     delete_rows_with_text(database, environment_id, values.is_in_text)
     if not editor.load_masker(editor.read_rules()).is_secret(values.key):
         # A report may then show a value that is too short to search for, or only a part of a long one.
         delete_stored_diffs(database, environment_id, storage.data_sources)
-    update_records(database, environment_id, storage.data_sources, erase_edits)
+    update_records(database, environment_id, storage.data_sources, erase_in_record)
     rewrite_uploads(UploadStore(database, environment_id), values.erase_in_keys)
     _erase_in_rules(editor, values, reason)
     storage.archive.purge(lambda changes: map(values.erase_in_change, changes))
     for (levels, source, kind), number in erasure.versions.items():
         storage.client.delete_versions(environment_id, levels, storage.definitions[source], kind, number)
-    tables = list_tables_with_text(database, environment_id, values.is_in_text)
-    return replace(erasure, remaining=[*erasure.remaining, *(f"the state database's table {name}" for name in tables)])
 
 
 def _erase_in_rules(editor: OverrideEditor, values: EarlierValues, reason: str | None) -> None:

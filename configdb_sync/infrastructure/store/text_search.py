@@ -15,12 +15,15 @@ _DISPOSABLE_TABLES = (schema.RUN_REPORTS, schema.FINDING_CHANGES, schema.OVERRID
 _ZLIB_HEADER = b"\x78\x9c"
 
 
-def list_tables_with_text(database: Database, environment_id: int, matches: Callable[[str], bool]) -> list[str]:
-    """Return the names of the tables in which one of an environment's rows has a matching text."""
+def list_tables_with_text(
+    database: Database, environment_id: int, matches: Callable[[str], bool], *, lasting: bool = False
+) -> list[str]:
+    """Return the tables with a matching row of an environment. ``lasting`` omits those whose rows can be deleted."""
+    # The sync records are searched by their structure, which tells the user more.
+    omitted_tables = {schema.RECORDS, *(_DISPOSABLE_TABLES if lasting else ())}
 
     def search(connection: Connection) -> list[str]:
-        # The sync records have a structure, which tells the user more.
-        tables = (table for table in schema.ENCRYPTED_TABLES if table.table is not schema.RECORDS)
+        tables = (table for table in schema.ENCRYPTED_TABLES if table.table not in omitted_tables)
         return [str(table.name) for table in tables if list(_iter_rows(connection, table, environment_id, matches))]
 
     return database.read(search)

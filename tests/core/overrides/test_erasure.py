@@ -112,18 +112,19 @@ def test_undoing_an_erased_change_is_refused(cloud: Cloud) -> None:
     assert [row.change.action for row in cloud.env.history.list(key=KEY).entries] == ["erase", "set", "set"]
 
 
-def test_a_node_that_still_has_the_password_is_named_and_can_be_synced(cloud: Cloud) -> None:
-    set_by_rule(cloud, OLD)
+@pytest.mark.parametrize("old", [OLD, "tuesday"])
+def test_nothing_is_erased_until_the_nodes_have_the_new_password(cloud: Cloud, old: str) -> None:
+    set_by_rule(cloud, old)
     deploy(cloud)
     set_by_rule(cloud, NEW)
-    result = cloud.cli("history", "list", "--key", KEY, "--erase", "--yes")
-    assert result.code == 3
-    assert f"{KEY} in the sync record of astute at /nodes/1/, /nodes/2/" in result.out
-    assert "sql_connection in the values of globals at /nodes/1/, /nodes/2/" in result.out
+    for _ in range(2):
+        result = cloud.cli("history", "list", "--key", KEY, "--erase", "--yes")
+        assert result.code == 3
+        assert f"{KEY} in the sync record of astute at /nodes/1/, /nodes/2/" in result.out
+        assert "sql_connection in the values of globals at /nodes/1/, /nodes/2/" in result.out
     deploy(cloud)
-    for key in (KEY, "sql_connection"):
-        assert cloud.env.history.erase(key).remaining == []
-    assert find_places(cloud, OLD, "--stored") == set()
+    assert cloud.env.history.erase(KEY).remaining == []
+    assert find_places(cloud, old, "--stored") == set()
     cloud.env.overrides.unset(KEY, all_nodes=True)
     cloud.sync()
     assert [nova["db_password"] for nova in cloud.read_key("nova")] == ["old", "old"]
@@ -201,3 +202,28 @@ def test_a_missing_node_does_not_make_an_old_password_current(cloud: Cloud) -> N
     cloud.rewrite(1, nova={"db_password": NEW, "port": 1})
     cloud.sync()
     assert f"{KEY} in the missing node's values of astute at /nodes/2/" in cloud.env.history.erase(KEY).remaining
+
+
+@pytest.mark.parametrize(("key", "old"), [("nova.conf:keystone_authtoken/password", "Tq7-it's é"), ("bind", OLD)])
+def test_a_password_in_a_file_that_a_sync_created_is_erased(cloud: Cloud, key: str, old: str, tmp_path: Path) -> None:
+    for password in (old, NEW):
+        cloud.env.overrides.set(key, Secret(password), all_nodes=True, new_key=True)
+        cloud.sync()
+    assert "earlier text of a file" in find_places(cloud, old, "--stored")
+    assert cloud.env.history.erase(key).remaining == []
+    assert not any(b"Tq7-it" in content or b"Tq7/" in content for content in iter_stored_bytes(tmp_path))
+    entries = cloud.cli("history", "list", "--key", key, "--format", "json").json["entries"]
+    assert [entry["kind"] for entry in entries] == ["erase", "set", "set"]
+    cloud.env.overrides.unset(key, all_nodes=True)
+    cloud.sync()
+    assert cloud.read(2, "override/node") == {}
+
+
+def test_an_expired_rule_or_a_misspelled_key_is_no_success(cloud: Cloud) -> None:
+    cloud.env.overrides.set(KEY, Secret(OLD), all_nodes=True, duration="1h")
+    cloud.clock.sleep(7200)
+    cloud.sync()
+    assert cloud.env.history.erase(KEY).remaining == [f"{KEY} in the expired rule"]
+    assert cloud.cli("history", "list", "--key", "nova.db_pasword", "--erase", "--yes").code == 2
+    assert cloud.cli("history", "list", "--key", "workers", "--erase", "--yes").code == 0
+    assert not cloud.env.history.list(key="workers").entries

@@ -19,7 +19,7 @@ def server() -> str:
 
 
 def list_entries(cloud: Cloud, key: str) -> list[dict[str, Any]]:
-    return json.loads(cloud.cli("history", "list", "--key", key, "--limit", 1000, "--format", "json").out)["entries"]
+    return json.loads(cloud.cli("history", "list", "--key", key, "--format", "json").out)["entries"]
 
 
 def summarize(cloud: Cloud, key: str) -> list[tuple[Any, ...]]:
@@ -85,6 +85,7 @@ def test_an_old_change_keeps_its_values(cloud: Cloud) -> None:
     for number in range(2 * MAX_HISTORY + 5):
         rules.set("nova.db_password", f"password-{number}", node=2)
     assert [summarize(cloud, key) for key in keys] == recent
+    assert len(list_entries(cloud, "nova.db_password")) == 2 * MAX_HISTORY + 5
     assert "workers for all nodes: 2 -> 8 on nodes 1, 2" in cloud.cli("history", "show", 1).out
     assert "password-" not in cloud.cli("history", "list", "--limit", 100, "--format", "json").out
 

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.value_format import format_value
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
@@ -73,6 +74,8 @@ def _describe_effects(
         key, members = effect.key, [nodes_by_id[node_id] for node_id in effect.node_ids]
         rules = [*below_key[key], *(rule for depth in range(len(key)) for rule in at_key[key[: depth + 1]])]
         rules = [rule for rule in rules if any(map(rule.scope.matches, members))]
+        if not rules and key[0] == CONFIGURATION_KEY and key[3:] == ("secret",):
+            continue  # This parameter follows the option's value.
         yield replace(
             by_rule[max(rules, key=lambda rule: rule.precedence)] if rules else KeyChange(key, None, None),
             key=key,

@@ -37,10 +37,12 @@ class Place(StrEnum):
     EARLIER_VALUES = "earlier values"
     EARLIER_OVERRIDES = "earlier overrides"
     RULE = "rule"
+    EXPIRED = "expired rule"
     SENT = "raw override as sent"
     HOLD = "hold"
     HISTORY = "history"
     EDIT = "value before an edit"
+    TEXT = "earlier text of a file"
     RECORD = "sync record"
     STATE = "state table"
 
@@ -60,7 +62,8 @@ def iter_stored_data(view: OverrideView, database: Database) -> Iterator[StoredD
     """Yield the data of all nodes, including removed ones. Raises ``ConfigDBError`` or ``StateError``."""
     yield from _iter_documents(view)
     storage, rule_set = view.storage, view.read_rules()
-    yield from _iter_rules(Place.RULE, rule_set.rules)
+    for rule in rule_set.rules:
+        yield from _iter_rules(Place.EXPIRED if rule.is_expired(view.now) else Place.RULE, [rule])
     yield from _iter_rules(Place.HOLD, rule_set.held_rules)
     uploads = load_uploads(UploadStore(database, storage.environment_id))
     yield from _iter_changes([*rule_set.history, *storage.archive.iter_changes(), *uploads])
@@ -122,6 +125,8 @@ def _iter_records(view: OverrideView, database: Database) -> Iterator[StoredData
             build = partial(StoredData, data_source=source, levels=levels_by_id.get(node_id, ()))
             for key, value in record.values_before_edits.items():
                 yield build(Place.EDIT, nest_value(key, value))
+            for original in record.original_texts.values():
+                yield build(Place.TEXT, {"(text)": original.text})
             for name, entry in record.overridden.items():
                 for value in (entry.node_value, *entry.written_values):
                     yield build(Place.RECORD, nest_value((name,), value))
