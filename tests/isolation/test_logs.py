@@ -58,12 +58,6 @@ class Master:
             command, input=stdin.encode(), cwd=self.cloud.directory, capture_output=True, check=False
         )
         assert process.returncode in {ExitCode.OK, ExitCode.DRIFT}, (arguments, process.stdout, process.stderr[-2000:])
-        print(
-            "TMP",
-            __import__("time").time(),
-            arguments,
-            process.stdout[:900] if arguments.startswith(("watch --format t", "status --format t")) else "",
-        )
         self.outputs.append((arguments, process.stdout + process.stderr))
         return process.stdout
 
@@ -134,6 +128,28 @@ def test_secrets_reach_the_nodes_but_no_log_report_or_metric(master: Master) -> 
     assert with_uploads.count("audit.log") == len(nodes)
     assert any(name.startswith("mcollective.log") for name in with_uploads)
     assert {name: found for name, text in texts if (found := find_secrets(text, SECRETS))} == {}
+
+
+def test_an_erased_password_leaves_the_nodes_rollback_copies(master: Master) -> None:
+    node, copies = (
+        list(master.cloud.nodes.values())[1].container,
+        "find /var/lib/configdb-sync-rollback -type f -exec cat {} +",
+    )
+    master.deploy_with_fuel()
+    original = node.run(f"cat {NOVA_CONF}")
+    for secret in (OPTION_SECRET, "Hn5-of-the-rotation"):
+        master.run(f"override set --from-file {OPTION}=- --node 2", secret)
+        master.run("deploy --yes")
+        # The copy from which this option is reverted has the whole file, including the first password.
+        master.run("override set nova.conf:DEFAULT/debug=true --node 2")
+        master.run("deploy --yes")
+    assert OPTION_SECRET in node.run(copies)
+    master.run(f"history list --key {OPTION} --erase --yes")
+    assert OPTION_SECRET not in node.run(copies)
+    assert json.loads(master.run("find '*' --value-file - --stored --format json", OPTION_SECRET))["keys"] == []
+    master.run(f"override unset {OPTION} nova.conf:DEFAULT/debug --node 2")
+    master.run("deploy --yes")
+    assert node.run(f"cat {NOVA_CONF}") == original
 
 
 def inspect_with_ruby(content: bytes, encoding: str = "BINARY") -> bytes:
