@@ -4,6 +4,7 @@ Start at ``sync_node``, which takes one node through the four steps of the task 
 read sequentially and processed in parallel. Only a few nodes are in memory at a time.
 """
 
+import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import AbstractContextManager, nullcontext
@@ -67,6 +68,8 @@ from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.records import RecordStore, load_fqdns
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import Problem, RunJournal
+
+_LOG = logging.getLogger(__name__)
 
 
 def sync_node(context: RunContext, files: NodeSnapshot | NodeError, on_plan: Callable[[NodeWork], None]) -> NodeReport:
@@ -399,8 +402,13 @@ class Run(RunInputs):
 
         @cache
         def load_accepted_rules() -> list[Rule] | None:
-            with self.open_editor(dry_run=True) as editor:
-                return predict_accepted_rules(editor, load_unread_ids)
+            try:
+                with self.open_editor(dry_run=True) as editor:
+                    return predict_accepted_rules(editor, load_unread_ids)
+            except ConfigDBSyncError as error:
+                # Another node's damaged data must not fail this node's stage.
+                _LOG.warning("cannot check whether other nodes keep values after a restore: %s", error)
+                return None
 
         context = RunContext(
             run=replace(self, options=options),

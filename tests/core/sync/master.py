@@ -171,7 +171,9 @@ class Master:
             listener=NullListener(),
             clock=self.clock,
             owners=NoOwners(),
-            open_editor=lambda check_writable: nullcontext(self.build_editor(check_writable, run.options.levels)),
+            open_editor=lambda check_writable=None, **_: nullcontext(
+                self.build_editor(check_writable, run.options.levels)
+            ),
         )
         return replace(run, **self.run_fields)
 
