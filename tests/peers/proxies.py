@@ -93,10 +93,12 @@ def configure_nginx(directory: Path, config_text: str) -> list[str]:
     )
     config_path = directory / "nginx.conf"
     user_directive = "user root;\n" if os.geteuid() == 0 else ""  # the default user could not write to this directory
-    # Like Debian's nginx.conf, but in the foreground.
+    # Like Debian's nginx.conf, but in the foreground. Fuel's sets the timeouts, and nginx rejects a repeated directive.
+    timeouts = "client_header_timeout 3s;\nclient_body_timeout 3s;\nkeepalive_timeout 65;\n"
     config_path.write_text(
         f"{user_directive}daemon off;\nworker_processes 1;\npid {directory}/pid;\nerror_log stderr;\nevents {{}}\n"
-        f"http {{\naccess_log off;\nsendfile on;\ntcp_nopush on;\ngzip on;\n{temp_path_directives}{config_text}}}\n"
+        f"http {{\naccess_log off;\nsendfile on;\ntcp_nopush on;\ngzip on;\n{timeouts}{temp_path_directives}"
+        f"{config_text}}}\n"
     )
     return ["nginx", "-p", str(directory), "-c", str(config_path), "-e", "stderr"]
 
