@@ -92,17 +92,20 @@ class UndeployedChange:
 
 @dataclass(frozen=True)
 class Cluster:
-    """An environment. ``is_customized`` means that an operator uploaded deployment data to replace the defaults."""
+    """An environment. ``is_customized`` means that an operator uploaded deployment data to replace the defaults.
+
+    Nailgun accepts any string as the name, so escape it for display.
+    """
 
     id: Id
-    name: Name
+    name: str
     status: Name
     is_customized: bool | None = False
     release_id: Id | None = None
     changes: tuple[UndeployedChange, ...] = ()
 
     def __post_init__(self) -> None:
-        check_printable(name=self.name, status=self.status)
+        check_printable(status=self.status)
 
 
 @dataclass(frozen=True)

@@ -19,9 +19,10 @@ from configdb_sync.errors import (
     SettingsError,
 )
 from configdb_sync.fuel.nailgun.client import NailgunClient
-from configdb_sync.fuel.nailgun.model import PluginLink, parse_nodes
+from configdb_sync.fuel.nailgun.model import PluginLink, parse_cluster, parse_nodes
 from configdb_sync.infrastructure.http.tokens import RenewableToken
 from configdb_sync.infrastructure.http.transport import TransferLimits
+from configdb_sync.operations.findings.notifications import format_heading
 from tests.support.nailgun import Nailgun, serve_nailgun, serve_redirects
 from tests.support.tokens import FixedToken
 
@@ -382,3 +383,9 @@ def test_url_may_include_the_api_path(small_nailgun: Nailgun, create_client: Cli
     assert len(create_client(f"{small_nailgun.url}/api/v1/").list_nodes(5)) == 3
     with serve_nailgun(small_nailgun):
         assert create_client(f"{small_nailgun.url}/").get_version().release == "9.0"
+
+
+@pytest.mark.parametrize("name", ["no\xa0break", "本番\u3000環境", "a\u200db", "tab\tand\x1b[2J", ""])
+def test_any_name_of_an_environment_is_accepted_and_escaped(name: str) -> None:
+    cluster = parse_cluster({"id": 5, "name": name, "status": "operational"})
+    assert (cluster.name, format_heading(5, cluster.name).isprintable()) == (name, True)
