@@ -382,7 +382,7 @@ def check_proxy(*, url: str) -> None:
     show_message(f"{url} passes requests and responses through unchanged.")
 
 
-@tenant_group.command("usage", example="configdb-sync tenant usage usage.log usage.log.1 --since 2026-11")
+@tenant_group.command("usage", example="configdb-sync tenant usage usage.log usage.log-20261108.gz --since 2026-11")
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
 @click.option("--since", metavar="TIME", help="Start time in UTC, such as 2026-11, or 7d for a week ago.")
 @click.option("--until", metavar="TIME", help="End time in UTC (exclusive).")
@@ -390,9 +390,10 @@ def check_proxy(*, url: str) -> None:
 def show_usage(*, files: tuple[Path, ...], since: str | None, until: str | None, output: TableOutput) -> ExitCode:
     """Sum the usage log by tenant, for chargeback.
 
-    FILES are the logs written by `serve tenants --usage-log`, including rotated logs. If a log contains invalid lines,
-    the command skips them and exits with code 3. The "(no tenant)" row counts requests without a valid tenant ID in the
-    URL, such as health checks.
+    FILES are the logs written by `serve tenants --usage-log`, including rotated and compressed logs. If a log contains
+    invalid lines, the command skips them and exits with code 3.
+
+    The "(no tenant)" row counts requests without a valid tenant ID in the URL, such as health checks.
     """
     report = summarize_usage(files, since, until)
     output.show(report, empty_message="There were no requests in this period.")

@@ -1,8 +1,10 @@
 """The usage log: one line of JSON per request, summed by tenant for charge-back."""
 
+import gzip
 import logging
 import os
 import re
+import zlib
 from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
@@ -174,10 +176,10 @@ def _parse_bound(text: str, name: str, now: datetime) -> str:
 
 def _read_lines(path: Path) -> Iterable[bytes]:
     try:
-        with path.open("rb") as file:
+        with gzip.open(path) if path.suffix == ".gz" else path.open("rb") as file:
             yield from file
-    except OSError as error:
+    except (OSError, EOFError, zlib.error) as error:
         raise SettingsError(
-            f"cannot read the usage log {path}: {error.strerror}",
+            f"cannot read the usage log {path}: {getattr(error, 'strerror', None) or 'it is not a complete gzip file'}",
             hint="pass the path of a usage log that the service wrote",
         ) from None

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from configdb_sync.errors import SettingsError
+from configdb_sync.tenants.usage import summarize_usage
 from tests.fuel.plugin.conftest import ROOT
 from tests.tenants.support import run_tenant_service
 
@@ -58,5 +60,12 @@ def test_rotation_loses_no_line_and_needs_no_restart(tmp_path: Path) -> None:
     assert {path.stat().st_mode & 0o777 for path in directory.iterdir()} == {0o600}
     request_ids = read_request_ids(directory)
     assert len(request_ids) == len(set(request_ids))
+    report = summarize_usage(directory.iterdir())
+    assert (sum(usage.requests for usage in report.tenants), report.invalid_lines) == (len(request_ids), 0)
+    damaged = directory / "usage.log.2.gz"
+    for content in (damaged.read_bytes()[:-10], b"not compressed"):
+        damaged.write_bytes(content)
+        with pytest.raises(SettingsError, match="not a complete gzip file"):
+            summarize_usage([damaged])
     # The service's self-checks may add up to two lines.
     assert sum(request_counts) <= len(request_ids) <= sum(request_counts) + 2
