@@ -48,6 +48,7 @@ SET tcp_keepalives_count = 3
 """
 """These settings keep a client that has lost power from holding locks for hours."""
 
+_MIN_POSTGRESQL_VERSION = 90600
 _READ_ONLY_SQLSTATE = "25006"
 _UNAVAILABLE_SQLSTATES = frozenset({"57P01", "57P02", "57P03", _READ_ONLY_SQLSTATE, "53300"})
 """The error codes of a server that is stopping, has crashed, is starting, is a standby or is out of connections."""
@@ -180,7 +181,8 @@ def create_engine(url: sqlalchemy.URL, description: str, pool_size: int) -> Engi
 
     event.listen(engine, "handle_error", raise_if_damaged)
     if is_postgresql:
-        event.listen(engine, "connect", _set_up_postgresql)
+        # This must precede SQLAlchemy's own queries, which fail on an old server.
+        event.listen(engine, "connect", _set_up_postgresql, insert=True)
         event.listen(engine, "handle_error", _discard_standby_connection)
     else:
         # SQLAlchemy passes only the driver's own error classes from this listener to "handle_error".
@@ -223,6 +225,13 @@ def enable_wal(execute: Callable[[str], object]) -> None:
 
 
 def _set_up_postgresql(connection: Any, _record: object) -> None:
+    if connection.info.server_version < _MIN_POSTGRESQL_VERSION:
+        version = connection.info.parameter_status("server_version")
+        connection.close()
+        raise StateError(
+            f"the database server is PostgreSQL {version}, but configdb-sync needs 9.6 or later",
+            hint="use a newer server than the Fuel master's own, or SQLite",
+        )
     connection.autocommit = True
     connection.execute(_SESSION_SETUP_SQL)
     connection.autocommit = False
