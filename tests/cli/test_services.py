@@ -5,12 +5,14 @@ import io
 import json
 import os
 import re
+import runpy
 import shutil
 import socket
 import subprocess
 import sys
 import uuid
 from collections.abc import Iterator
+from contextlib import nullcontext
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -638,6 +640,11 @@ def test_tool_follows_the_guide_with_the_files_that_one_command_writes(
     """Plain ``requests`` and real Ansible verify TLS, and never contact Keystone."""
     root, (configdb_address, admin_address) = master.directory, (f"127.0.0.1:{find_free_port()}" for _ in range(2))
     cloud = shutil.copytree(ROOT / "examples/small-cloud", root / "cloud", symlinks=True)
+    for number in (1, 2, 3):
+        scheme = {"roles": {"fw-admin": "br-admin"}, "endpoints": {"br-admin": {"IP": [f"10.20.0.{number}/24"]}}}
+        banner = "%{hiera('banner')}" if number == 2 else "hello"
+        with (cloud / f"node-{number}/etc/hiera/globals.yaml").open("a") as file:
+            file.write(f'  network_scheme: {json.dumps(scheme)}\n  banner: "{banner}"\n')
     with monkeypatch.context() as patch:  # The master's Nailgun does not know the example cloud.
         patch.setattr(session, "MASTER", Master(cloud))
         patch.setattr("configdb_sync.basics.settings.loader.DEFAULT_FILE", cloud / "settings.yaml")
@@ -676,6 +683,7 @@ def test_tool_follows_the_guide_with_the_files_that_one_command_writes(
         report = run_tool(tool_directory.parent, ansible, "controller:compute:!node-3*", *arguments)
         assert sorted(re.findall(r"^node-(\d)", report, re.MULTILINE)) == ["1", "2"]
         assert report.count('"fuel_rabbit_password": "a{{ 7 * 7 }}"') == 2
+        check_playbook(tool_directory.parent, ansible.with_name("ansible-playbook"), guide)
 
         def request_rules(password: str) -> int:
             url, certificate = f"{credentials['url']}/environments/1/rules", str(tool_directory / "api.crt")
@@ -689,14 +697,41 @@ def test_tool_follows_the_guide_with_the_files_that_one_command_writes(
     assert re.search(rf"apply +{user[:8]}.*\n.*apply +{user[:8]}", history), history
 
 
-def run_tool(directory: Path, *command: str | Path) -> str:
+def check_playbook(directory: Path, program: Path, guide: str) -> None:
+    """One bad node fails alone, and a bad inventory fails the play. Node 2 has a recursive ``banner``."""
+    task = {"debug": {"msg": "{{ ansible_host }} says {{ fuel_banner | default('nothing') }}"}}
+    (directory / "play.yaml").write_text(json.dumps([{"hosts": "fuel", "gather_facts": False, "tasks": [task]}]))
+    set_up = dict(re.findall(r"export (ANSIBLE_\w+)=(\w+)", guide))
+
+    def play(code: int, **variables: str) -> str:
+        arguments = ("-i", ROOT / "examples/ansible_inventory.py", "play.yaml")
+        return run_tool(directory, program, *arguments, code=code, **set_up, **variables)
+
+    report = play(2, CONFIGDB_KEYS="banner")
+    assert sorted(re.findall(r'"msg": "(10\S+ says \w+)', report)) == ["10.20.0.1 says hello", "10.20.0.3 says hello"]
+    assert "PLAY" not in play(1, CONFIGDB_ENV="9")
+    assert "PLAY" not in play(1, CONFIGDB_KEYS="nova.db_password nova_db_password")
+
+
+@pytest.mark.parametrize(
+    ("roles", "expected"),
+    [(["3par", "ceph-osd"], ["_3par", "ceph_osd"]), (["ceph-osd", "ceph_osd"], None), (["all"], None)],
+)
+def test_ansible_group_is_valid_and_unambiguous(roles: list[str], expected: list[str] | None) -> None:
+    to_identifiers = runpy.run_path(str(ROOT / "examples/ansible_inventory.py"))["to_identifiers"]
+    with nullcontext() if expected else pytest.raises(SystemExit, match=roles[0]):
+        assert list(to_identifiers(roles).values()) == expected
+
+
+def run_tool(directory: Path, *command: str | Path, code: int = 0, **variables: str) -> str:
     """Run a program as on the tool's machine, and return its output."""
     environ = {
         "HOME": str(directory),
         "PATH": f"{Path(sys.executable).parent}:{os.defpath}",
         "LC_ALL": "C.UTF-8",
         "CONFIGDB_KEYS": "rabbit.password",
+        **variables,
     }
     process = subprocess.run(command, cwd=directory, env=environ, input="", text=True, capture_output=True, check=False)
-    assert process.returncode == 0, process.stdout + process.stderr
+    assert process.returncode == code, process.stdout + process.stderr
     return process.stdout
