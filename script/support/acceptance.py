@@ -12,11 +12,13 @@ import secrets
 import shlex
 import ssl
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -89,6 +91,22 @@ def list_reported_problems(output: str) -> list[str]:
         return [str(problem["message"]) for problem in json.loads(output)["problems"]]
     except ValueError, KeyError, TypeError:
         return []
+
+
+@contextmanager
+def share_connection(command: Sequence[str]) -> Iterator[Sequence[str]]:
+    """Yield an SSH command that reuses one connection, because Fuel 10 and 11 drop more than about four a minute."""
+    program, *arguments = command
+    if Path(program).name != "ssh":
+        yield command
+        return
+    with tempfile.TemporaryDirectory() as directory:
+        options = ["-o", "ControlMaster=auto", "-o", f"ControlPath={directory}/socket", "-o", "ControlPersist=yes"]
+        try:
+            yield [program, *options, *arguments]
+        finally:
+            if Path(directory, "socket").exists():
+                subprocess.run([program, *options, "-O", "exit", *arguments], capture_output=True, check=False)
 
 
 @dataclass(frozen=True)
@@ -492,7 +510,8 @@ def main(url: str, env: int | None, ssh: str | None, timeout: int, *, yes: bool)
     address = urlsplit(url)
     if address.scheme != "https" or not address.hostname or address.username is not None:
         raise click.BadParameter("use the master's HTTPS address, such as https://10.20.0.2:8443", param_hint="URL")
-    master = Master(shlex.split(ssh) if ssh else ["ssh", f"root@{address.hostname}"])
+    command = shlex.split(ssh) if ssh else ["ssh", f"root@{address.hostname}"]
+    master = Master(click.get_current_context().with_resource(share_connection(command)))
     nailgun = Nailgun(f"https://{address.netloc}", master.run("cat", CERTIFICATE))
     cluster = nailgun.get_environment(env)
     env = int(cluster["id"])
