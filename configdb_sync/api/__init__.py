@@ -32,12 +32,12 @@ lazy from configdb_sync.core.deploy.report import (
     TransactionResult,
 )
 lazy from configdb_sync.core.deploy.verify.health import HealthWait
-lazy from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, KeyEntry, Log, RunDetails
+lazy from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 lazy from configdb_sync.core.history.erasure import Erasure
 lazy from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
 lazy from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
 lazy from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
-lazy from configdb_sync.core.overrides.model.key_changes import KeyChange
+lazy from configdb_sync.core.overrides.model.key_changes import KeyChange, KeyEntry
 lazy from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
 lazy from configdb_sync.core.overrides.model.rules import Rule, Scope
 lazy from configdb_sync.core.overrides.parse.commands import NoSuchRuleError, Replacement

@@ -24,11 +24,11 @@ from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_escaped_lines, sh
 from configdb_sync.cli.override_output import format_assignment, format_rule_author
 from configdb_sync.cli.tables import Table, TableOutput
 from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
-from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, KeyEntry, Log, RunDetails
+from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
 from configdb_sync.core.history.versions import VersionDiff
 from configdb_sync.core.overrides.model.expiry import format_time
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
-from configdb_sync.core.overrides.model.key_changes import KeyChange
+from configdb_sync.core.overrides.model.key_changes import KeyChange, KeyEntry
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.validate.ownership import describe_origin
 from configdb_sync.core.sync.diff import LeafChange

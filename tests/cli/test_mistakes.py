@@ -294,7 +294,7 @@ def test_restore_says_that_later_overrides_stay(example: CommandLine, tmp_path: 
     example("admin", "backup", tmp_path / "backup.tgz")
     example("override", "set", "rabbit.user=second", "debug=true", "--all", "--sync")
     output = example("admin", "restore", tmp_path / "backup.tgz", "--replace").out
-    assert "keeps its values until you choose" in " ".join(output.split())
+    assert "differ from the restored backup, so the node keeps its values" in " ".join(output.split())
     assert example("sync").code == ExitCode.PARTIAL
     for key, value in (("rabbit.user", "second"), ("debug", True)):
         assert example("lookup", key, "--node", 2, "--from", tmp_path / "cloud", "-f", "json").json == value

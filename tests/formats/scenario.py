@@ -78,6 +78,7 @@ def build_generation(target: Path, scratch: Path) -> None:
         run = Master.create(scratch / "state", patch)
         run("sync --env 1 --parallel 1 --from", nodes)
         _withhold_a_change(run, nodes / "node-1/etc/hiera/plugins/backup.yaml")
+        _upload_a_change(run, nodes / "node-1/etc/hiera/plugins/backup.yaml")
         _add_overrides(run)
         run("override export --name tuning --output", target / "overrides.yaml")
         run("admin dump", target / "dump")
@@ -108,6 +109,13 @@ def _withhold_a_change(run: Master, path: Path) -> None:
     path.write_text("{}\n")
     run("approve", run("sync --parallel 1 --format json", code=ExitCode.UNSAFE).json["unsafe_digest"])
     path.write_bytes(content)
+
+
+def _upload_a_change(run: Master, path: Path) -> None:
+    content = path.read_bytes()
+    for new_content in (content + b"  retries: 1\n", content):
+        path.write_bytes(new_content)
+        run("sync --parallel 1")
 
 
 def _add_overrides(run: Master) -> None:

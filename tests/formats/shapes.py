@@ -26,11 +26,13 @@ from configdb_sync.configdb.server.schema import SCHEMA
 from configdb_sync.core.deploy.journal import JournalEntry
 from configdb_sync.core.inventory.storage import _Index
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange
+from configdb_sync.core.overrides.model.key_changes import KeyChange
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.parse.file import FileContent
 from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.sync.report.outputs import ReportOutput
+from configdb_sync.core.sync.uploads import Upload
 from configdb_sync.infrastructure.store import keyring
 from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES
 from configdb_sync.infrastructure.store.records import _StoredRecord
@@ -91,6 +93,8 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
                 reports=ReportOutput,
                 tracked=TrackedNode,
                 rollouts=JournalEntry,
+                uploads=Upload,
+                key_changes=KeyChange,
             ),
         ],
         "CONFIGDB_DATABASE": _describe_database(state / "configdb.sqlite"),
@@ -104,7 +108,7 @@ def describe_formats(generation: Path, scratch: Path) -> dict[str, Description]:
         ],
         "RULES": [
             *_describe_documents(environment_records, "overrides"),
-            *_describe_types(rules=RuleSet, archive=ArchivedChange),
+            *_describe_types(rules=RuleSet, archive=ArchivedChange, key_changes=KeyChange),
         ],
         "LEDGER": [*_describe_documents(node_bookkeeping, "overrides"), *_describe_types(ledger=Ledger)],
         "STATE_DIRECTORY": [path.name for path in (generation / "state").iterdir()],

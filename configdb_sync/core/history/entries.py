@@ -11,10 +11,10 @@ from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.common.wording import format_node_ids
-from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, format_key
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.history.undo import find_blocks_by_digest, group_blocks_by_document
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange, BlockChange, Change
-from configdb_sync.core.overrides.model.key_changes import KeyChange
+from configdb_sync.core.overrides.model.key_changes import KeyChange, KeyEntry
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments
 from configdb_sync.core.overrides.report.changed_keys import add_key_changes
@@ -24,28 +24,6 @@ from configdb_sync.core.sync.uploads import Upload, load_uploads
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
 from configdb_sync.infrastructure.store.uploads import UploadStore
-
-
-class KeyEntry(KeyedOutput, frozen=True, kw_only=True, forbid_unknown_fields=True, tag_field="type", tag="change"):
-    """A change of one key. ``before`` and ``after`` are masked JSON, or null if there was no such key.
-
-    ``kind`` is ``fuel`` or ``edit`` for a change that a sync uploaded, and ``id`` is then the ID of that run.
-    Otherwise, they are the operation and the number of a change. ``nodes`` lists the nodes whose value changed.
-    """
-
-    id: str
-    time: datetime
-    environment: int
-    kind: str
-    author: str
-    summary: str
-    reason: str | None
-    key: KeyPath
-    before: str | None
-    after: str | None
-    nodes: tuple[str, ...]
-    data_sources: tuple[str, ...]
-    applies_to: str | None
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES
 from configdb_sync.core.queries.search import Search
-from configdb_sync.core.sync.cleanup.stored_data import Place, StoredData
+lazy from configdb_sync.core.sync.cleanup.stored_data import Place, StoredData
 
 
 @dataclass(frozen=True)

@@ -19,7 +19,6 @@ from configdb_sync.core.inventory.keys import is_overlapping, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.store.storage import OverrideStorage
-from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.queries import comparison
 from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.node_settings import read_node_settings
@@ -34,10 +33,11 @@ from configdb_sync.core.queries.results import Comparison, MissingKeyError, Sear
 from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
 from configdb_sync.core.queries.stored_keys import StoredKey, find_everywhere, find_stored_keys
 from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.core.sync.cleanup.stored_data import OUT_OF_REACH, Place, iter_stored_data
 from configdb_sync.errors import NodeError, SettingsError, UnknownNameError
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.text_search import list_tables_with_text
+lazy from configdb_sync.core.overrides.view import OverrideView
+lazy from configdb_sync.core.sync.cleanup.stored_data import OUT_OF_REACH, Place, iter_stored_data
+lazy from configdb_sync.infrastructure.store.text_search import list_tables_with_text
 
 
 @dataclass

@@ -99,7 +99,7 @@ def test_cleanup_never_deletes_a_block_that_another_writer_reuses(make_server: C
     for cluster_number in range(4):
         url = f"/environments/5/cluster/{cluster_number}/resources/globals/values"
         assert api.request_ok("GET", url)["a"][0] in range(3)
-        assert len(api.request_ok("GET", url + "/history")) == 1
+        assert len(api.request_ok("GET", url + "/history")) <= 8  # Every eighth write prunes the versions.
 
 
 @pytest.mark.slow

@@ -126,7 +126,7 @@ def test_status_works_on_a_server_without_versions(cloud: Cloud, api: Api, tmp_p
     cloud.env.overrides.set("workers", 4, node=2)
     response = api.get(f"{DOCUMENT}&show=history")
     assert (response.status, b"does not store document versions" in response.body) == (404, True)
-    assert [change["kind"] for change in api.get("/environments/5/nodes/2").json["changes"]] == ["rules"]
+    assert [change["kind"] for change in api.get("/environments/5/nodes/2").json["changes"]] == ["set"]
     assert cloud.cli("status", "--html", tmp_path / "output").code == 0
     assert "does not store document versions" not in (tmp_path / "output").read_text()
 

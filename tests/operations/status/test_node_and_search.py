@@ -136,7 +136,7 @@ def test_pages_show_fuels_name_and_who_changed_which_override(cli: CommandLine, 
         site = StatusSite(admin, admin, cli.state)
         assert "small (environment 5)" in read_page_text(site, "")
         text = " ".join(read_page_text(site, "/environments/5/overrides").split())
-    assert re.search(r"small \(environment 5\).*bob unset extra for node 2.*ann: a test set extra for node 2", text)
+    assert re.search(r"small \(environment 5\).*extra 1 . node 2.*unset.*bob.*extra . 1 node 2.*set.*ann: a test", text)
 
 
 @pytest.mark.slow

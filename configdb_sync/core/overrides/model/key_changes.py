@@ -4,11 +4,12 @@ import json
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.value_format import format_value
-from configdb_sync.basics.hiera.keys import KeyPath, get_option_title
+from configdb_sync.basics.hiera.keys import KeyedOutput, KeyPath, get_option_title
 from configdb_sync.core.inventory.keys import is_overlapping
 
 MAX_KEPT_LENGTH = 1000
@@ -60,6 +61,28 @@ class KeyChange:
             value = text
         masked = masker.mask(self.key, value)
         return text if masked == value else format_value(masked, MAX_KEPT_LENGTH)
+
+
+class KeyEntry(KeyedOutput, frozen=True, kw_only=True, forbid_unknown_fields=True, tag_field="type", tag="change"):
+    """A change of one key. ``before`` and ``after`` are masked JSON, or null if there was no such key.
+
+    ``kind`` is ``fuel`` or ``edit`` for a change that a sync uploaded, and ``id`` is then the ID of that run.
+    Otherwise, they are the operation and the number of a change. ``nodes`` lists the nodes whose value changed.
+    """
+
+    id: str
+    time: datetime
+    environment: int
+    kind: str
+    author: str
+    summary: str
+    reason: str | None
+    key: KeyPath
+    before: str | None
+    after: str | None
+    nodes: tuple[str, ...]
+    data_sources: tuple[str, ...]
+    applies_to: str | None
 
 
 def group_key_changes(changes: Iterable[KeyChange]) -> Iterator[KeyChange]:

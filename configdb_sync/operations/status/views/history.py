@@ -3,14 +3,15 @@
 from collections.abc import Iterator
 from itertools import dropwhile, islice
 
-from configdb_sync.core.history.entries import KeyEntry, iter_change_entries
 from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.overrides.model.key_changes import KeyEntry
 from configdb_sync.infrastructure.store.uploads import UploadStore
 from configdb_sync.operations.status.lists import build_next_page_url
 from configdb_sync.operations.status.parameters import HistoryQuery
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.tenants.queries import build_page
 from configdb_sync.tenants.representations import Body
+lazy from configdb_sync.core.history.entries import iter_change_entries
 
 MAX_RECENT_ENTRIES = 30
 """The number of entries that the pages about a node and about the overrides show."""

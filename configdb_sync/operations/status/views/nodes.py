@@ -5,8 +5,8 @@ from itertools import chain, islice
 
 import msgspec
 
-from configdb_sync.core.history.entries import KeyEntry
 from configdb_sync.core.inventory.nodes import Node
+from configdb_sync.core.overrides.model.key_changes import KeyEntry
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.infrastructure.store.sync_states import NodeRow

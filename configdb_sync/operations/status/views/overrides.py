@@ -8,7 +8,7 @@ from itertools import chain, islice
 import msgspec
 
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.history.entries import KeyEntry
+from configdb_sync.core.overrides.model.key_changes import KeyEntry
 from configdb_sync.core.overrides.report.results import OverrideOutput, OverrideStatus
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.errors import NotFoundError
