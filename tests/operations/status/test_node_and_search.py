@@ -38,14 +38,10 @@ def test_node_has_roles_files_overrides_and_changes(site: StatusSite) -> None:
         "debug": "synced",
     }
     assert [finding["kind"] for finding in node["findings"]] == ["pending"]
-    assert [change["kind"] for change in node["changes"]][:3] == ["rules", "rules", "values"]
-    debug_change = node["changes"][1]
-    assert (debug_change["comment"], debug_change["changes"]) == (
-        SCRIPT,
-        [{"key": ["debug"], "before": None, "after": "true"}],
-    )
+    assert [change["key"][0] for change in node["changes"]] == ["hostile", "debug"]
+    assert [node["changes"][1][field] for field in ("reason", "before", "after")] == [SCRIPT, "false", "true"]
     other_node = site.admin.get(f"{ENVIRONMENT}/nodes/3").json
-    assert (other_node["overrides"], {change["kind"] for change in other_node["changes"]}) == ([], {"values"})
+    assert (other_node["overrides"], other_node["changes"]) == ([], [])
 
 
 @pytest.mark.slow
