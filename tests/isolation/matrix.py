@@ -46,7 +46,7 @@ ENVIRONMENTS = {"blue": 1, "scarlet": 2, "missing": 99}
 _OPEN_URLS = {"/", "/v1.0/", "/healthz", "/openapi.json", "/application.wadl"}
 _SIGN_IN_URLS = {"/status/sign-in", "/status/sign-out"}
 _VARYING_TEXT = re.compile(rb"req-[0-9a-f-]{36}|<time .*?</time>")
-_FAILING_REQUEST = re.compile(r"/(empty|recover|sign-in|sign-out)$|/keys/|values\?version")
+_FAILING_REQUEST = re.compile(r"/(empty|recover|sign-in|sign-out)$|/keys/|values\?version|/history/1$")
 """Requests that a permitted caller cannot expect to succeed, because of the stored data or the body."""
 
 

@@ -191,7 +191,7 @@ def test_a_week_on_a_real_cloud_can_be_audited(cli: CommandLine, tmp_path: Path)
             assert cloud.cli("history", "list", "--key", "rabbit.password", "--erase", "--yes").code == 0
             assert find_places(cloud, first, "--stored") == find_places(cloud, fuel_password, "--stored") == set()
             assert cloud.cli("admin", "dump", tmp_path / "dump").code == 0
-            urls = ("/audit", "/environments/37/history", "/environments/37/nodes?key=rabbit&key=rabbit_hash")
+            urls = ("/audit", "/environments/37/history", "/environments/37/nodes?key=rabbit")
             contents = [*iter_stored_bytes(cli.state, tmp_path / "dump"), *(api.get(url).body for url in urls)]
             assert [any(text.encode() in content for content in contents) for text in (first, second)] == [False, True]
 

@@ -46,7 +46,7 @@ def test_old_changes_are_shown_and_travel_with_a_dump(cloud: Cloud, tmp_path: Pa
     cloud.env.overrides.set("nova.port", 3, node=1)
     add_changes(cloud, 2 * MAX_HISTORY)
     assert (list_ids(cloud, "--key", "nova"), list_ids(cloud, "--key", "nova", "--limit", 1)) == (["3", "1"], ["3"])
-    assert "Set nova.port for node 1\n" in cloud.cli("history", "show", 1).out
+    assert "Changed nova.port for node 1: 1 -> 2 on node 1" in cloud.cli("history", "show", 1).out
     details = cloud.cli("history", "show", 1, "-f", "json").json
     assert (details["author"], details["reason"], details["is_archived"]) == ("alice", "ticket 1", True)
     with pytest.raises(NoSuchEntryError, match="too old"):

@@ -188,4 +188,4 @@ def test_every_json_route_lists_its_masked_values(cloud: Cloud, api: AdminEndpoi
             body = api.get(route.path.format(**variables) + queries.get(route.path.rpartition("/")[2], "")).json
             assert body.pop("masked", []) == list_placeholders(body), route.path
             masking_paths += [route.path] if list_placeholders(body) else []
-    assert len(masking_paths) == 7, masking_paths
+    assert len(masking_paths) == 8, masking_paths

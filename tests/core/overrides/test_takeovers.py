@@ -43,13 +43,12 @@ def list_rules(cloud: Cloud) -> dict[str, tuple[object, str | None]]:
 def list_node_changes(cloud: Cloud) -> list[tuple[str | None, str | None]]:
     """Return the values before and after each change of a rule, as the page of node 2 has them."""
     with open_status_reader(cloud) as reader:
-        changes = [change for change in get_node(reader, 5, "2").changes if change.kind == "rules"]
-    return [(key.before, key.after) for change in changes for key in change.changes]
+        return [(entry.before, entry.after) for entry in get_node(reader, 5, "2").changes]
 
 
-def list_newest_descriptions(cloud: Cloud) -> list[str]:
+def list_override_changes(cloud: Cloud) -> list[tuple[str, str]]:
     with open_status_reader(cloud) as reader:
-        return list_overrides(reader, 5, OverridesQuery()).changes[0].descriptions
+        return [(entry.id, entry.key[-1]) for entry in list_overrides(reader, 5, OverridesQuery()).changes]
 
 
 @pytest.mark.slow
@@ -62,7 +61,7 @@ def test_taking_over_an_export_reports_no_change(cloud: Cloud, exported: Path) -
     assert (output.count("Unchanged:"), output.count("taken over from the command line")) == (2, 2)
     assert "replaces" not in output
     assert list_node_changes(cloud) == page_before
-    assert list_newest_descriptions(cloud) == ["took over 2 rules"]
+    assert list_override_changes(cloud) == [("2", "port"), ("1", "workers")]
     details = cloud.cli("history", "show", 3, "-f", "json").json
     assert (details["summary"], details["added"], details["removed"]) == ("2 rules taken over", [], [])
     assert cloud.cli("history", "show", 3).out.splitlines()[2:3] == [
@@ -75,7 +74,7 @@ def test_only_the_changed_rule_of_a_file_is_listed(cloud: Cloud, exported: Path)
     exported.write_text(exported.read_text().replace("7200", "8"))
     assert "1 changed, 0 removed, 1 unchanged (1 taken over)" in cloud.cli("override", "apply", exported, "--force").out
     assert list_node_changes(cloud)[0] == ("7200", "8")
-    assert list_newest_descriptions(cloud) == ["changed workers for all nodes", "took over 1 rule"]
+    assert list_override_changes(cloud) == [("3", "workers"), ("2", "port"), ("1", "workers")]
     assert cloud.cli("history", "show", 3, "-f", "json").json["summary"] == "workers for all nodes; 1 rule taken over"
 
 
@@ -96,9 +95,7 @@ def test_node_page_never_shows_a_change_between_equal_values(cloud: Cloud) -> No
         {"duration": "2h"},
     ):
         cloud.env.overrides.set("workers", 4, node=2, **options)
-    changes = list_node_changes(cloud)
-    assert len(changes) == 4
-    assert all(before != after for before, after in changes)
+    assert list_node_changes(cloud) == [("2", "4")]
 
 
 def test_takeover_keeps_the_author_and_the_time(cloud: Cloud, exported: Path) -> None:

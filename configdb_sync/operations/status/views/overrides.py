@@ -64,7 +64,9 @@ def list_overrides(reader: StatusReader, environment_id: int, query: OverridesQu
     with contextlib.suppress(NotFoundError):
         statuses = reader.documents.list_overrides(environment_id, expiring=query.expiring or None)
         entries = chain.from_iterable(iter_key_entries(reader, environment_id))
-        changes = list(islice((entry for entry in entries if entry.applies_to), MAX_RECENT_ENTRIES))
+        # A rule that only got another owner or reason has not changed.
+        changed = (entry for entry in entries if entry.applies_to and (entry.nodes or entry.before != entry.after))
+        changes = list(islice(changed, MAX_RECENT_ENTRIES))
     overrides = _filter_overrides(
         (build_override_item(status, owners) for status in statuses),
         query,
