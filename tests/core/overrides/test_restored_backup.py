@@ -271,3 +271,29 @@ def test_accepting_covers_a_node_that_the_backup_lacks_and_an_offline_node(cloud
     cloud.add_node(4)
     deploy(cloud, 1, 2, 3, 4)
     assert read_passwords(cloud, 1, 2, 3, 4) == {"tuesday"}
+
+
+@pytest.mark.slow
+def test_a_master_without_the_plugins_state_stops_the_deployment_until_it_is_restored(cloud: Cloud) -> None:
+    """Fuel's own backup restores the enabled plugin, and nothing else of it."""
+    for node_id in (1, 2):
+        cloud.write(node_id, "globals", {"verbose": False, "nova": cloud.read(node_id)["nova"]})
+    cloud.sync()
+    cloud.env.overrides.set_many({PASSWORD: "monday", OPTION: 20, "workers": 5}, all_nodes=True)
+    cloud.sync()
+    files, path = read_files(cloud), cloud.root.with_name("backup.tgz")
+    assert cloud.cli("admin", "backup", path).code == 0
+    new_master = cloud.add_master()
+    del new_master.settings["configdb_database"]
+    for node_id in (1, 2):
+        cloud.rewrite(node_id)
+    result = new_master.cli("sync", "--stage", "pre", "--from", cloud.root)
+    assert (result.code, "admin restore FILE --replace" in result.out) == (3, True)
+    assert cloud.read(2, "globals") == files[2, "globals"]
+    # Only the key that no other file has is in doubt.
+    result = new_master.cli("admin", "restore", path, "--replace")
+    assert "the overrides of workers differ" in result.out
+    deploy(new_master, 1, 2)
+    assert read_passwords(cloud) == {"monday"}
+    assert new_master.cli("sync", "--accept-configdb").code == 0
+    assert read_files(cloud) == files

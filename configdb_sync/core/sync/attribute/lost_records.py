@@ -303,8 +303,9 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
         " deploy in Fuel"
         if is_restore
         else (
-            f"restore a backup, or make the overrides permanent with {command}. If Nailgun is configured, you can"
-            f" instead get Fuel's values back with `configdb-sync node restore --env {options.environment}`"
+            "run `configdb-sync admin restore FILE --replace` with the plugin's own backup, which Fuel's backup does"
+            f" not include. Without one, make the overrides permanent with {command}, or get Fuel's values back from"
+            f" Nailgun with `configdb-sync node restore --env {options.environment}`"
         )
     )
     raise AmbiguousError(

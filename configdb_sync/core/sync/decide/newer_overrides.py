@@ -24,12 +24,19 @@ def add_disputes(rendering: Rendering, documents: Mapping[str, NodeValues], stag
     data, sources = rendering.data, [node_values.source for node_values in documents.values()]
     # In a deployment, a file without a marker may just have been written by Fuel, and says nothing about overrides.
     intact = [source for source in sources if stage is None or source.marker.keys]
-    paths = {path for source in intact for path in _iter_newer_leaves(source, rendering)}
+    # Neither does it at other times, if another of the node's files still has the override.
+    marked_keys = [key for source in intact for key in source.marker.keys]
+    paths = {
+        path
+        for source in intact
+        for path in _iter_newer_leaves(source, rendering)
+        if source.marker.keys or not overlaps_any(path, marked_keys)
+    }
     # A rule is suspended as a whole, so all of its key is kept.
     paths |= {rule.key for rule in rendering.used_rules if overlaps_any(rule.key, paths)}
     keys = {path for path in paths if paths.isdisjoint(path[:depth] for depth in range(len(path)))}
     found = {**rendering.effective, **{source.data_source: source.file_values for source in intact}}
-    for name, key in product(found.keys() - {source.data_source for source in intact}, keys):
+    for name, key in product(found.keys() - {source.data_source for source in intact if source.marker.keys}, keys):
         # Another file, such as globals.yaml, may still have the override that Fuel has just overwritten here.
         values = [get_value(source.file_values, key) for source in intact if overlaps_any(key, source.marker.keys)]
         if values and get_value(found[name], key) is not ABSENT:
