@@ -133,6 +133,7 @@ PEERS: dict[str, tuple[Program, ...]] = {
     "keystone": (),
     "node-python": (),
     "node-ruby": (),
+    "old-ansible": (),
     "schemathesis": (),
     "tuning-box": (),
     # Any other download.

@@ -633,7 +633,7 @@ def test_catalog_never_leads_to_a_server_without_the_data(master: FakeMachine, m
     assert (master.pop_calls(), list_catalog_urls(master_keystone)) == ([], [other_url])
 
 
-@pytest.mark.needs("ansible")
+@pytest.mark.needs("ansible", "old-ansible")
 def test_tool_follows_the_guide_with_the_files_that_one_command_writes(
     master: FakeMachine, master_keystone: peer.Keystone, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -678,12 +678,13 @@ def test_tool_follows_the_guide_with_the_files_that_one_command_writes(
         printed_text = run_tool(tool_directory.parent, sys.executable, "-c", script)
         assert printed_text.splitlines() == re.findall(r"^print\(.*\)  # (.*)", script, re.MULTILINE)
 
-        ansible = virtualenvs.ensure_virtualenv("ansible").with_name("ansible")
-        arguments = ("-i", ROOT / "examples/ansible_inventory.py", "-m", "debug", "-a", "var=fuel_rabbit_password")
-        report = run_tool(tool_directory.parent, ansible, "controller:compute:!node-3*", *arguments)
-        assert sorted(re.findall(r"^node-(\d)", report, re.MULTILINE)) == ["1", "2"]
-        assert report.count('"fuel_rabbit_password": "a{{ 7 * 7 }}"') == 2
-        check_playbook(tool_directory.parent, ansible.with_name("ansible-playbook"), guide)
+        for name in ("old-ansible", "ansible"):
+            ansible = virtualenvs.ensure_virtualenv(name).with_name("ansible")
+            arguments = ("-i", ROOT / "examples/ansible_inventory.py", "-m", "debug", "-a", "var=fuel_rabbit_password")
+            report = run_tool(tool_directory.parent, ansible, "controller:compute:!node-3*", *arguments)
+            assert sorted(re.findall(r"^node-(\d)", report, re.MULTILINE)) == ["1", "2"]
+            assert report.count('"fuel_rabbit_password": "a{{ 7 * 7 }}"') == 2
+            check_playbook(tool_directory.parent, ansible.with_name("ansible-playbook"), guide)
 
         def request_rules(password: str) -> int:
             url, certificate = f"{credentials['url']}/environments/1/rules", str(tool_directory / "api.crt")

@@ -14,7 +14,7 @@ ROOT = Path(__file__).resolve().parents[2]
 CACHE = ROOT / ".cache"
 LOCK_DIRECTORY = Path(__file__).with_name("requirements")
 """Has the requirements of each package from PyPI in ``NAME.in``, from which ``script/lock`` writes ``NAME.txt``."""
-OLD_PYTHON_PEERS = ("keystone", "tuning-box")
+OLD_PYTHON_PEERS = ("keystone", "old-ansible", "tuning-box")
 """The peers whose libraries fail to import on our Python. They run on the Python that ``old-python.json`` pins."""
 TIMEOUT_SECONDS = 600.0
 
