@@ -33,8 +33,8 @@ lazy from configdb_sync.core.deploy.report import (
 )
 lazy from configdb_sync.core.deploy.verify.health import HealthWait
 lazy from configdb_sync.core.history.entries import ChangeDetails, ChangeEntry, Log, RunDetails
-lazy from configdb_sync.core.history.erasure import Erasure
 lazy from configdb_sync.core.history.undo import NoSuchEntryError, UndoConflictError
+lazy from configdb_sync.core.history.value_erasure import Erasure
 lazy from configdb_sync.core.inventory.nodes import AmbiguousNodeError, Node, UnknownNodeError
 lazy from configdb_sync.core.overrides.model.history_entries import ArchivedChange, ArchivedRule, Change
 lazy from configdb_sync.core.overrides.model.key_changes import KeyChange, KeyEntry
@@ -66,7 +66,7 @@ lazy from configdb_sync.core.queries.results import Comparison, LookupResult, Mi
 lazy from configdb_sync.core.queries.stored_keys import StoredKey
 lazy from configdb_sync.core.sync.plan import Plan
 lazy from configdb_sync.core.sync.report.outcome import Report
-lazy from configdb_sync.core.sync.uploads import Upload
+lazy from configdb_sync.core.sync.upload_history import Upload
 lazy from configdb_sync.errors import (
     BusyError,
     ConfigDBError,

@@ -32,8 +32,8 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.store.runs import RunNode, RunStore, StoredRun
 from configdb_sync.infrastructure.store.uploads import UploadStore
-lazy from configdb_sync.api.wiring.erasure import erase_earlier_values, preview_erasure
-lazy from configdb_sync.core.history.erasure import Erasure
+lazy from configdb_sync.api.wiring.key_erasure import erase_earlier_values, preview_erasure
+lazy from configdb_sync.core.history.value_erasure import Erasure
 
 __all__ = ["LAST", "DocumentHistory", "History", "RunNode", "StoredRun"]
 

@@ -35,7 +35,7 @@ from configdb_sync.core.sync.diff import LeafChange
 from configdb_sync.core.sync.report.outputs import LeafChangeOutput, ReportOutput, convert_leaf_change
 from configdb_sync.core.sync.report.plan_lines import format_leaf_change
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
-lazy from configdb_sync.core.history.erasure import Erasure
+lazy from configdb_sync.core.history.value_erasure import Erasure
 lazy from configdb_sync.core.sync.cleanup.stored_data import OUT_OF_REACH
 
 _REMOVING_ACTIONS = frozenset({"unset", "config del", "config rm-override"})

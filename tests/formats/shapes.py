@@ -32,7 +32,7 @@ from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.parse.file import FileContent
 from configdb_sync.core.overrides.tracking.states import TrackedNode
 from configdb_sync.core.sync.report.outputs import ReportOutput
-from configdb_sync.core.sync.uploads import Upload
+from configdb_sync.core.sync.upload_history import Upload
 from configdb_sync.infrastructure.store import keyring
 from configdb_sync.infrastructure.store.bootstrap import STORE_TABLES
 from configdb_sync.infrastructure.store.records import _StoredRecord

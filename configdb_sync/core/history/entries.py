@@ -17,10 +17,10 @@ from configdb_sync.core.overrides.model.history_entries import ArchivedChange, B
 from configdb_sync.core.overrides.model.key_changes import KeyChange, KeyEntry
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments
-from configdb_sync.core.overrides.report.changed_keys import add_key_changes
+from configdb_sync.core.overrides.report.history_keys import add_key_changes
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.sync import diff
-from configdb_sync.core.sync.uploads import Upload, load_uploads
+from configdb_sync.core.sync.upload_history import Upload, load_uploads
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.runs import RunNode, StoredRun
 from configdb_sync.infrastructure.store.uploads import UploadStore

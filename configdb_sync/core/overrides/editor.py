@@ -25,7 +25,7 @@ from configdb_sync.core.overrides.plan.planner import ChangePlanner, list_edited
 from configdb_sync.core.overrides.plan.request import ChangeRequest, HoldRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render
-from configdb_sync.core.overrides.report.changed_keys import add_key_changes
+from configdb_sync.core.overrides.report.history_keys import add_key_changes
 from configdb_sync.core.overrides.report.kept_overrides import describe_kept_overrides
 from configdb_sync.core.overrides.report.results import ChangeResult
 from configdb_sync.core.overrides.store import conversion

@@ -13,7 +13,7 @@ from configdb_sync.core.sync.report.formats import render_for_storage
 from configdb_sync.core.sync.report.outcome import Report
 from configdb_sync.core.sync.report.progress import NullListener, RunProgress
 from configdb_sync.core.sync.run import Run
-from configdb_sync.core.sync.uploads import record_uploads
+from configdb_sync.core.sync.upload_history import record_uploads
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.approvals import Approvals, UnsafeChange
 from configdb_sync.infrastructure.store.lease import lock_environment

@@ -17,7 +17,7 @@ from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.model.history_entries import ArchivedChange, BlockChange, Change
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
-from configdb_sync.core.overrides.report.changed_keys import add_key_changes
+from configdb_sync.core.overrides.report.history_keys import add_key_changes
 from configdb_sync.core.overrides.store import archive
 from configdb_sync.core.overrides.store.archive import HistoryArchive
 from configdb_sync.core.overrides.store.purge import purge_rules

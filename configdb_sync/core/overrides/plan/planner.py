@@ -26,8 +26,8 @@ from configdb_sync.core.overrides.plan.preview import (
 from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render
-from configdb_sync.core.overrides.report.changed_keys import add_key_changes
 from configdb_sync.core.overrides.report.debug_log import log_rule_outcomes
+from configdb_sync.core.overrides.report.history_keys import add_key_changes
 from configdb_sync.core.overrides.report.results import ChangeResult
 from configdb_sync.core.overrides.report.rule_readers import (
     find_fragment_warnings,

@@ -17,7 +17,7 @@ from configdb_sync.core.inventory.keys import replace_value
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.view import OverrideView
-from configdb_sync.core.sync.uploads import load_uploads
+from configdb_sync.core.sync.upload_history import load_uploads
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.records import load_environment_records
 from configdb_sync.infrastructure.store.uploads import UploadStore

@@ -19,7 +19,7 @@ from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.key_changes import KeyChange
 from configdb_sync.core.sync.cleanup.stored_data import Place, iter_stored_data, nest_value
-from configdb_sync.core.sync.uploads import rewrite_uploads
+from configdb_sync.core.sync.upload_history import rewrite_uploads
 from configdb_sync.errors import ConcurrentChangeError, SettingsError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.erasure import delete_stored_diffs

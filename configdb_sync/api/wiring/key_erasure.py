@@ -10,7 +10,7 @@ from configdb_sync.basics.common.wording import format_problems
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.server.schema import erase_deleted_documents
 from configdb_sync.core.deploy.journal import RolloutJournal
-from configdb_sync.core.history.erasure import Erasure, erase, plan_erasure
+from configdb_sync.core.history.value_erasure import Erasure, erase, plan_erasure
 from configdb_sync.core.overrides.validate.values import check_reason
 from configdb_sync.errors import NodeError, SettingsError
 from configdb_sync.infrastructure.store.erasure import erase_deleted_rows
