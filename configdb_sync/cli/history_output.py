@@ -227,7 +227,7 @@ def show_erasure(erasure: Erasure, verb: str) -> None:
         )
     else:
         places = ", ".join(f"{place}: {count}" for place, count in erasure.counts.items())
-        lines = [f"{verb}: {format_count(len(erasure.values.leaves), 'earlier value')}{places and f' ({places})'}."]
+        lines = [f"{verb}: {format_count(erasure.value_count, 'earlier value')}{places and f' ({places})'}."]
         lines += (f"Kept, because it is current: {text}" for text in erasure.current)
         lines.append(f"Not erased: {OUT_OF_REACH}.")
     show_escaped_lines(lines)

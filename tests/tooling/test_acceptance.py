@@ -442,3 +442,17 @@ def test_address_of_digits_stays_text_on_an_old_ruby(tmp_path: Path, monkeypatch
     lines = [f"{name}: {address}" for name, address in addresses.items()]
     write_files(tmp_path, {"node.yaml": "\n".join([*lines, "time: 1:30:00"])})
     assert acceptance.Master([]).read_files({"id": 1}) == {"node.yaml": {**addresses, "time": 5400}}
+
+
+def test_all_commands_share_one_ssh_connection_which_is_closed(tmp_path: Path) -> None:
+    ssh, log = tmp_path / "ssh", tmp_path / "log"
+    ssh.write_text(f'#!/bin/sh\necho "$@" >>{log}\ntouch "${{4#ControlPath=}}"\n')
+    ssh.chmod(0o700)
+    with acceptance.share_connection([str(ssh), "root@master"]) as command:
+        for name in ("first", "second"):
+            acceptance.Master(command).run(name)
+    options, endings = zip(
+        *(line.split(" -o ControlPersist=yes ") for line in log.read_text().splitlines()), strict=True
+    )
+    assert endings == ("root@master first", "root@master second", "-O exit root@master")
+    assert (len(set(options)), options[0].startswith("-o ControlMaster=auto -o ControlPath=")) == (1, True)

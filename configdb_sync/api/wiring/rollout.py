@@ -1,6 +1,5 @@
 """Assemble a rollout from a session's settings and clients, and plan or run it."""
 
-import socket
 from collections.abc import Callable, Collection, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
@@ -18,7 +17,7 @@ from configdb_sync.api.wiring.runs import build_run_options, open_run
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import find_last_source, get_provider
 from configdb_sync.api.wiring.status_updates import update_status
-from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.api.wiring.tracking import lock_out_rollouts
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.times import parse_duration
 from configdb_sync.core.deploy.clusters import parse_clusters
@@ -49,7 +48,6 @@ from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nailgun.node_list import FAILED_STATUSES
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.lease import Lease, lock_rollout
 from configdb_sync.operations.findings.lifecycle import record_deployments, record_outages
 from configdb_sync.operations.findings.store import FindingStore
 
@@ -145,7 +143,7 @@ def deploy(
     with (
         _open_target(session, request, checker, dry_run=False) as target,
         _record_findings_at_exit(session, target.finder.tracker.database, request.environment_id),
-        _lock_rollout(session, target.finder.tracker.database, request.environment_id) as lease,
+        lock_out_rollouts(session, target.finder.tracker.database, request.environment_id) as lease,
     ):
         assert target.transactions is not None
         open_batch = target.transactions.journal.load().open_batch
@@ -247,17 +245,12 @@ def _check_nodes(
         HealthMonitor(services, session.clock),
         partial(change_holds, session, environment_id),
     )
-    with _lock_rollout(session, tracker.database, environment_id):
+    with lock_out_rollouts(session, tracker.database, environment_id):
         # Check the existing nodes first, so that a change that broke them is not activated on new nodes.
         checked_ids = finisher.check_unverified(unverified)
         with open_view(session, environment_id) as view:
             nodes = ChangeFinder(tracker, None, None).find(view, dict.fromkeys(new_ids, NodeCondition()))
         return [*checked_ids, *finisher.finish({changes.node.id: changes for changes in nodes})]
-
-
-def _lock_rollout(session: Session, database: Database, environment_id: int) -> AbstractContextManager[Lease]:
-    holder, host = generate_run_id(), socket.gethostname()
-    return lock_rollout(database, session.state.path, environment_id, holder=holder, host=host, clock=session.clock)
 
 
 @contextmanager

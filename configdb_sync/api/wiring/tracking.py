@@ -4,12 +4,14 @@ The deployment tracker records which overridden keys have been deployed on each 
 """
 
 import logging
+import socket
 from collections.abc import Callable, Collection, Iterator
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 
 from configdb_sync.api.wiring.fuel_state import check_nodes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import store_status, update_status
+from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.overrides.editor import WriteAccess
@@ -21,6 +23,8 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.transactions import find_running_id
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.lease import Lease, lock_rollout
 from configdb_sync.operations.findings.lifecycle import record_deployments, record_edited_values, record_held_changes
 from configdb_sync.operations.findings.store import FindingStore
 
@@ -131,3 +135,9 @@ def _refresh(session: Session, tracker: DeploymentTracker) -> None:
         raise build_no_nailgun_error(session.settings)
     with nailgun:
         tracker.refresh(nailgun, RolloutJournal(tracker.database, tracker.environment_id).find_own_transaction)
+
+
+def lock_out_rollouts(session: Session, database: Database, environment_id: int) -> AbstractContextManager[Lease]:
+    """Return the lock that a rollout holds. Entering it raises ``BusyError`` if another process has it."""
+    holder, host = generate_run_id(), socket.gethostname()
+    return lock_rollout(database, session.state.path, environment_id, holder=holder, host=host, clock=session.clock)

@@ -5,7 +5,7 @@ The history and the earlier versions go last, because a repeated erasure learns 
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths
 from configdb_sync.basics.common.names import PURGE_COMMENT, LevelPath, format_level_path
@@ -36,21 +36,32 @@ class Erasure:
     """What the erasure of a key's earlier values removes, and what it leaves.
 
     Attributes:
+        value_count: The number of different earlier values.
         counts: The number of erased copies in each kind of place.
         current: The key's current values, which are kept. Each line has a masked value and its places.
         remaining: The places that still need an earlier value, such as a node that has not been synced. If there
             are any, nothing is erased, because a later erasure would no longer know what to look for.
-        versions: The newest version that is deleted, by level, data source and kind of document.
     """
 
-    values: EarlierValues
+    value_count: int
     counts: Mapping[Place, int]
     current: Sequence[str]
     remaining: Sequence[str]
-    versions: Mapping[tuple[LevelPath, str, str], int] = field(repr=False)
 
 
-def plan_erasure(editor: OverrideEditor, database: Database, key: KeyPath) -> Erasure:
+@dataclass(frozen=True, repr=False)
+class ErasurePlan:
+    """An erasure with the secrets that it looks for, which must not leave the API.
+
+    ``versions`` has the newest version to delete, by level, data source and kind of document.
+    """
+
+    result: Erasure
+    values: EarlierValues
+    versions: Mapping[tuple[LevelPath, str, str], int]
+
+
+def plan_erasure(editor: OverrideEditor, database: Database, key: KeyPath) -> ErasurePlan:
     """Find the earlier values of a key and their copies. Raises ``ConfigDBError`` or ``StateError``."""
     values = EarlierValues.collect(key, iter_stored_data(editor, database))
     masker = editor.load_masker(editor.read_rules()).with_secrets(values=values.texts)
@@ -79,7 +90,8 @@ def plan_erasure(editor: OverrideEditor, database: Database, key: KeyPath) -> Er
         )
     for name in list_tables_with_text(database, editor.storage.environment_id, values.is_in_text, lasting=True):
         remaining[f"the state database's table {name}"].append("/")
-    return Erasure(values, counts, _format_places(current), _format_places(remaining), versions)
+    result = Erasure(len(values.leaves), counts, _format_places(current), _format_places(remaining))
+    return ErasurePlan(result, values, versions)
 
 
 def _format_places(levels_by_text: Mapping[str, Sequence[str]]) -> list[str]:
@@ -87,9 +99,9 @@ def _format_places(levels_by_text: Mapping[str, Sequence[str]]) -> list[str]:
     return [line.removesuffix(" at /") for line in lines]
 
 
-def erase(editor: OverrideEditor, database: Database, erasure: Erasure, reason: str | None) -> None:
+def erase(editor: OverrideEditor, database: Database, plan: ErasurePlan, reason: str | None) -> None:
     """Carry out an erasure, and record it in the history. It is safe to start again after an error."""
-    storage, values, environment_id = editor.storage, erasure.values, editor.storage.environment_id
+    storage, values, environment_id = editor.storage, plan.values, editor.storage.environment_id
 
     def erase_in_record(_node_id: str, record: Record) -> Record:
         edits = {key: nest_value(key, value) for key, value in record.values_before_edits.items()}
@@ -105,7 +117,7 @@ def erase(editor: OverrideEditor, database: Database, erasure: Erasure, reason: 
     rewrite_uploads(UploadStore(database, environment_id), values.erase_in_keys)
     _erase_in_rules(editor, values, reason)
     storage.archive.purge(lambda changes: map(values.erase_in_change, changes))
-    for (levels, source, kind), number in erasure.versions.items():
+    for (levels, source, kind), number in plan.versions.items():
         storage.client.delete_versions(environment_id, levels, storage.definitions[source], kind, number)
 
 

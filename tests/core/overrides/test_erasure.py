@@ -1,6 +1,7 @@
 """An old password can be found, erased, and shown to be gone."""
 
 import json
+import pickle
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -107,7 +108,8 @@ def test_an_old_password_is_found_and_erased(cloud: Cloud, writer: str, server: 
 def test_undoing_an_erased_change_is_refused(cloud: Cloud) -> None:
     for password in (OLD, NEW):
         set_by_rule(cloud, password)
-    assert cloud.env.history.erase(KEY).remaining == []
+    result = cloud.env.history.erase(KEY)
+    assert (result.value_count, result.remaining, OLD_PART.encode() in pickle.dumps(result)) == (1, [], False)
     assert "have been erased" in cloud.cli("history", "undo", 2).err
     assert [row.change.action for row in cloud.env.history.list(key=KEY).entries] == ["erase", "set", "set"]
 

@@ -117,3 +117,9 @@ def test_reads_keep_their_prepared_statements(cluster: postgresql.Cluster) -> No
     with closing(Database(cluster.create("prepared"), description="the test database", connections=1)) as database:
         counts = [database.read(lambda connection: connection.scalar(query), snapshot=True) for _ in range(10)]
     assert counts[-1] > 0
+
+
+def test_old_postgresql_is_named_as_the_cause(cluster: postgresql.Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("configdb_sync.infrastructure.store.engine._MIN_POSTGRESQL_VERSION", 990000)
+    with pytest.raises(StateError, match=r"is PostgreSQL \d+.*needs 9.6 or later"):
+        open_store(cluster.create(f"old_{next(NUMBERS)}"))
