@@ -17,6 +17,7 @@ from configdb_sync.basics.common import optional_steps
 from configdb_sync.basics.common.blocks import SharedDocuments
 from tests.support import fixtures, skips
 from tests.support.command_line import CommandLine, create_command_line
+from tests.support.early_failures import EarlyFailures
 
 pytest.register_assert_rewrite("tests.core.overrides.outputs")
 
@@ -67,6 +68,8 @@ def pytest_configure(config: pytest.Config) -> None:
     strict = os.environ.get("CI") == "true"
     rules = skips.load_rules(Path(__file__).with_name("skips.txt"))
     config.pluginmanager.register(skips.SkipPolicy(rules, skips.detect_conditions(), strict=strict), "skips")
+    if strict and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(EarlyFailures(config))
 
 
 class Scheduler(LoadFileScheduling):
