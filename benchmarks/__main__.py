@@ -20,6 +20,7 @@ PEERS = {
     "sync": ("postgresql",),
     "tenants": ("postgresql",),
     "tool_writes": ("postgresql",),
+    "wide": ("hiera",),
 }
 """The Debian programs that each benchmark needs, as named in ``script/support/peers.py``."""
 
@@ -37,9 +38,9 @@ def install_peers(names: Collection[str]) -> None:
     peers.install({peer for name in names for peer in PEERS.get(name, ())})
 
 
-def run_benchmark(name: str, *, full: bool) -> list[Measurement] | None:
+def run_benchmark(name: str, options: Sequence[str]) -> list[Measurement] | None:
     """Return the measurements of one benchmark, or None if it failed. Its errors go to standard error."""
-    command = [sys.executable, "-m", f"benchmarks.bench_{name}", *(["--full"] if full else [])]
+    command = [sys.executable, "-m", f"benchmarks.bench_{name}", *options]
     process = subprocess.run(command, cwd=BENCHMARK_DIRECTORY.parent, stdout=subprocess.PIPE, check=False)
     if process.returncode != 0:
         return None
@@ -89,17 +90,22 @@ def main() -> int:
     parser.add_argument("--full", action="store_true", help="use the sizes that the limits apply to")
     parser.add_argument("--check", action="store_true", help="like --full, and exit with 1 if a limit is missed")
     parser.add_argument("--output", type=Path, metavar="FILE", help="also write the measurements to FILE, as JSON")
+    parser.add_argument("--baseline", metavar="COMMIT", help="what `wide` compares with; the default is release 0.1.5")
+    parser.add_argument("--nodes", metavar="N", action="append", default=[], help="a size for `wide`; can be repeated")
     arguments = parser.parse_args()
     if unknown_names := sorted(set(arguments.names) - set(available_names)):
         parser.error(f"unknown benchmark {', '.join(unknown_names)}; choose from {', '.join(available_names)}")
     names = arguments.names or available_names
     install_peers(names)
 
+    options = [f"--nodes={count}" for count in arguments.nodes]
+    options += [f"--baseline={arguments.baseline}"] if arguments.baseline else []
+    options += ["--full"] if arguments.full or arguments.check else []
     measurements: list[Measurement] = []
     failed_names = []
     for name in names:
         print(name, flush=True)
-        if new_measurements := run_benchmark(name, full=arguments.full or arguments.check):
+        if new_measurements := run_benchmark(name, options):
             print_details(new_measurements)
             measurements += new_measurements
         else:

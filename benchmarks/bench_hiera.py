@@ -22,7 +22,7 @@ from benchmarks.processes import CLI, measure_command
 from benchmarks.servers import Server, run_configdb
 from benchmarks.trees import ENVIRONMENT_ID, write_environment
 
-BACKEND_LIBRARY = Path(__file__).resolve().parents[1] / "deployment_scripts/puppet/configdb/lib"
+CHECKOUT = Path(__file__).resolve().parents[1]
 LOOKUP_COUNT = 500
 HIERARCHY = (
     *("plugins/backup", "override/node/%{::fqdn}", "override/plugins", "override/common"),
@@ -91,12 +91,13 @@ def _run_proxy(upstream_url: str) -> Iterator[LoggingProxy]:
 class Node:
     """Node 1 of an environment, with one Hiera configuration for each backend."""
 
-    def __init__(self, directory: Path, server: Server) -> None:
+    def __init__(self, directory: Path, server: Server, nodes: Path, source: Path = CHECKOUT) -> None:
+        self._library = source / "deployment_scripts/puppet/configdb/lib"
         self._directory = directory
         self._server = server
         self._settings_file = directory / "settings.yaml"
         self._settings_file.touch(0o600)
-        data_directory = directory / "trees/node-1/etc/hiera"
+        data_directory = nodes / "node-1/etc/hiera"
         documents = [yaml.load(path.read_bytes(), yaml.CSafeLoader) for path in sorted(data_directory.rglob("*.yaml"))]
         self._keys = sorted({key for document in documents for key in document})
         self._scope = {"::fqdn": next(document["fqdn"] for document in documents if "fqdn" in document)}
@@ -132,7 +133,7 @@ class Node:
         """Return the CPU seconds of lookups in a new Ruby process, excluding its start-up."""
         config = str(self._directory / f"{backend}.yaml")
         request = {"config": config, "keys": self._keys, "scope": self._scope, "count": count}
-        command = ["ruby", "-I", str(BACKEND_LIBRARY), "-e", LOOKUP_SCRIPT]
+        command = ["ruby", "-I", str(self._library), "-e", LOOKUP_SCRIPT]
         seconds, hits = json.loads(subprocess.check_output(command, input=json.dumps(request), text=True))
         assert hits > 0.9 * count, f"only {hits} of {count} lookups returned a value"
         return float(seconds)
@@ -148,7 +149,7 @@ def measure(full: bool) -> Iterator[Measurement]:
             measure_command(
                 *CLI, "sync", "--env", str(ENVIRONMENT_ID), "--from", nodes_dir, "--state", state, *server.options
             )
-            node = Node(directory, Server(proxy.server_port, server.token_file))
+            node = Node(directory, Server(proxy.server_port, server.token_file), nodes_dir)
             yield from _measure_lookups(node, proxy, _count_data_sources(server), rounds=31 if full else 3)
 
 

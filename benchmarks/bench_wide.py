@@ -1,0 +1,115 @@
+"""The CPU time of every command and route, relative to an earlier commit (embedded ConfigDB, SQLite, directories).
+
+The clouds have uneven roles, 300 rules from three tools, and a history. The two versions take turns at each case, on
+clouds of their own. Commands include Python's startup. A request counts only the server's time, so a GET is sent three
+times: once with cold caches, and twice with warm ones. A case that the earlier commit lacks is shown in seconds.
+"""
+
+import argparse
+import statistics
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from benchmarks import bench_hiera, wide_cases
+from benchmarks.installation import CHECKOUT, CaseError, Installation, Service, export_commit
+from benchmarks.measurement import Measurement, main
+from benchmarks.servers import Server
+from benchmarks.wide_cases import Case
+
+BASELINE = "6e105169"
+"""Release 0.1.5."""
+SMALL, LARGE = 20, 200
+"""The goals apply to ``LARGE`` nodes. A constant cost may grow by ``MAX_GROWTH`` from ``SMALL`` to ``LARGE``."""
+MAX_GROWTH = 1.5
+_GET_COUNT = 3
+
+type Row = tuple[Case, float, float | None]
+"""A case, its seconds, and those of the baseline."""
+
+
+def measure(full: bool) -> Iterator[Measurement]:
+    """Yield the ratio of each case at each size, and the growth of the costs that must be constant."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--baseline", default=BASELINE)
+    parser.add_argument("--nodes", type=int, action="append")
+    options, _ = parser.parse_known_args()
+    seconds_by_size: dict[int, dict[Case, float]] = {}
+    with tempfile.TemporaryDirectory() as directory:
+        sources = CHECKOUT, export_commit(options.baseline, Path(directory))
+        for node_count in options.nodes or ((3, SMALL, LARGE, 1000) if full else (3,)):
+            rows = list(_measure_cloud(sources, node_count))
+            seconds_by_size[node_count] = {case: seconds for case, seconds, _ in rows}
+            yield from _compare(rows, node_count)
+    if {SMALL, LARGE} <= seconds_by_size.keys():
+        for case, seconds in seconds_by_size[LARGE].items():
+            if case.is_constant:
+                growth = seconds / seconds_by_size[SMALL][case]
+                yield Measurement(f"{LARGE} / {SMALL} nodes: {case}", growth, maximum=MAX_GROWTH)
+
+
+def _compare(rows: Sequence[Row], node_count: int) -> Iterator[Measurement]:
+    for case, seconds, baseline in rows:
+        name, goal = f"{node_count} nodes: {case}", case.goal if node_count == LARGE else None
+        if baseline is None:
+            yield Measurement(name, seconds, "s")
+        else:
+            yield Measurement(name, seconds / baseline, maximum=goal, detail=f"{seconds:.3f} s and {baseline:.3f} s")
+    pairs = [(seconds, baseline) for _, seconds, baseline in rows if baseline]
+    median = statistics.median(seconds / baseline for seconds, baseline in pairs)
+    yield Measurement(f"{node_count} nodes: the median case", median)
+    total, baseline_total = map(sum, zip(*pairs, strict=True))
+    yield Measurement(f"{node_count} nodes: all cases together", total / baseline_total)
+
+
+def _measure_cloud(sources: Sequence[Path], node_count: int) -> Iterator[Row]:
+    with ExitStack() as stack:
+        both = [Installation(source, Path(stack.enter_context(tempfile.TemporaryDirectory()))) for source in sources]
+        for installation in both:
+            installation.write_cloud(node_count)
+        yield from _take_turns(both, Installation.run_command, wide_cases.SET_UP)
+        yield from _take_turns(both, Installation.run_python, wide_cases.PYTHON)
+        yield from _take_turns(both, Installation.run_command, wide_cases.COMMANDS)
+        with ExitStack() as servers:
+            options = ("--admin", "127.0.0.1:0", "--usage-log", "usage.log")
+            services = [servers.enter_context(item.serve("tenants", *options)) for item in both]
+            yield from _measure_requests(services, wide_cases.TENANT_REQUESTS)
+            services = [servers.enter_context(item.serve("configdb", "--listen", "127.0.0.1:0")) for item in both]
+            yield from _measure_requests(services, wide_cases.CONFIGDB_REQUESTS)
+            yield from _take_turns(list(zip(both, services, strict=True)), _look_up_in_hiera, [Case("Hiera lookups")])
+        yield from _take_turns(both, Installation.run_command, wide_cases.LAST_COMMANDS)
+
+
+def _take_turns[T](both: Sequence[T], run: Callable[[T, Case], float], cases: Sequence[Case]) -> Iterator[Row]:
+    current, earlier = both
+    for case in cases:
+        seconds, baseline = run(current, case), None
+        with suppress(CaseError):
+            baseline = run(earlier, case)
+        yield case, seconds, baseline
+
+
+def _measure_requests(services: Sequence[Service], cases: Sequence[Case]) -> Iterator[Row]:
+    def send(service: Service, case: Case) -> float:
+        return statistics.mean(service.request(case) for _ in range(_GET_COUNT if case.text.startswith("GET") else 1))
+
+    def poll(service: Service, case: Case) -> float:
+        return min(service.poll(case) for _ in range(_GET_COUNT))
+
+    for case in cases:
+        yield from _take_turns(services, send, [case])
+        if case in services[0].etags:
+            ((_, seconds, baseline),) = _take_turns(services, poll, [case])
+            yield Case(case.text, "304", is_constant=True), seconds, baseline
+
+
+def _look_up_in_hiera(target: tuple[Installation, Service], _case: Case) -> float:
+    installation, service = target
+    server = Server(int(service.url.rpartition(":")[2]), installation.directory / "state/configdb.token")
+    node = bench_hiera.Node(installation.directory, server, installation.directory / "nodes", installation.source)
+    return node.time_lookups("configdb")
+
+
+if __name__ == "__main__":
+    main(measure)
