@@ -1,7 +1,9 @@
 """Parse key paths, and use them to read or replace nested values."""
 
 import re
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Protocol
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_valid_unicode
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -69,6 +71,39 @@ def is_overlapping(first: KeyPath, second: KeyPath) -> bool:
 def overlaps_any(path: KeyPath, others: Iterable[KeyPath]) -> bool:
     """Return whether ``path`` overlaps one of ``others``."""
     return any(is_overlapping(path, other) for other in others)
+
+
+class _HasKey(Protocol):
+    @property
+    def key(self) -> KeyPath: ...
+
+
+class KeyIndex[T: _HasKey]:
+    """Finds the items that concern a path without visiting the others, because a node may have thousands of rules.
+
+    The results are in the order of the items.
+    """
+
+    def __init__(self, items: Iterable[T]) -> None:
+        self._items = list(items)
+        self._at: dict[KeyPath, list[int]] = defaultdict(list)
+        self._below: dict[KeyPath, list[int]] = defaultdict(list)
+        for position, item in enumerate(self._items):
+            self._at[item.key].append(position)
+            for length in range(len(item.key)):
+                self._below[item.key[:length]].append(position)
+
+    def find_containing(self, path: KeyPath) -> list[T]:
+        """Return the items whose key is ``path`` or one of its parents."""
+        return self._select(path, ())
+
+    def find_overlapping(self, path: KeyPath) -> list[T]:
+        """Return the items whose key is ``path``, one of its parents, or below it."""
+        return self._select(path, self._below.get(path, ()))
+
+    def _select(self, path: KeyPath, others: Iterable[int]) -> list[T]:
+        parents = (position for length in range(len(path) + 1) for position in self._at.get(path[:length], ()))
+        return [self._items[position] for position in sorted([*parents, *others])]
 
 
 def get_value(data: JsonOrAbsent, path: KeyPath) -> JsonOrAbsent:

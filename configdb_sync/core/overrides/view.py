@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cached_property
+from functools import cached_property, lru_cache
 
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
@@ -27,7 +27,14 @@ from configdb_sync.core.overrides.store.storage import OverrideStorage, check_ru
 from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides
 from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_digests
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
-from configdb_sync.core.overrides.tracking.states import Deployments, KeyState, NodeState, State, TrackedNode
+from configdb_sync.core.overrides.tracking.states import (
+    Deployments,
+    KeyDeployment,
+    KeyState,
+    NodeState,
+    State,
+    TrackedNode,
+)
 from configdb_sync.core.overrides.validate.validator import Validator
 from configdb_sync.fuel.nodes.option_facts import OptionInspection
 
@@ -70,6 +77,11 @@ class OverrideView:
     @cached_property
     def _deployments(self) -> Deployments:
         return {node_id: keys for node_id, node in self._tracked.items() if (keys := node.listed_keys)}
+
+    @cached_property
+    def _get_listed_keys(self) -> Callable[[str], Mapping[KeyPath, KeyDeployment]]:
+        # The nodes are visited one at a time.
+        return lru_cache(1)(lambda node_id: {entry.key: entry for entry in self._deployments.get(node_id, ())})
 
     def _get_tracked(self, node: Node) -> TrackedNode:
         return self._tracked.get(node.id, TrackedNode())
@@ -249,7 +261,7 @@ class OverrideView:
         node = rendering.data.node
         if node.id in self.inventory.removed_ids and rule.scope.kind not in {"node", "node-level"}:
             return {}
-        state = compute_state(rendering, rule, self._missing_ids, self._get_tracked(node).listed_keys)
+        state = compute_state(rendering, rule, self._missing_ids, self._get_listed_keys(node.id).get(rule.key))
         # A rule with the same value as a manual edit is still needed, because Fuel's next deployment undoes the edit.
         if state.equals_fuel and any(is_overlapping(key, rule.key) for key in self.load_edited_keys(node.id)):
             state = replace(state, equals_fuel=False)

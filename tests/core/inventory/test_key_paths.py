@@ -1,5 +1,8 @@
 """One syntax for key paths, and access to the values at them."""
 
+from itertools import product
+from types import SimpleNamespace
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -75,3 +78,12 @@ def test_invalid_service_option_gets_advice(text: str, advice: str) -> None:
     with pytest.raises(SettingsError) as caught:
         keys.parse_key(text)
     assert advice in caught.value.hint
+
+
+def test_index_finds_what_a_scan_finds_in_the_same_order() -> None:
+    paths = [path for length in (2, 3, 0, 1, 2) for path in product("ab", repeat=length)]
+    items = [SimpleNamespace(key=path, number=number) for number, path in enumerate(paths)]
+    index = keys.KeyIndex(iter(items))
+    for path in (path for length in range(5) for path in product("abc", repeat=length)):
+        assert index.find_containing(path) == [item for item in items if keys.is_prefix(item.key, path)]
+        assert index.find_overlapping(path) == [item for item in items if keys.is_overlapping(item.key, path)]

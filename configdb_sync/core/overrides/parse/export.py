@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from contextlib import suppress
 from datetime import datetime
 from itertools import starmap
@@ -13,7 +13,7 @@ from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.jsonvalues import dumps, hash_value, is_json_equal, iter_scalars
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.inventory.keys import parse_key
+from configdb_sync.core.inventory.keys import KeyIndex, parse_key
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse.file import (
     Entry,
@@ -27,14 +27,14 @@ from configdb_sync.core.overrides.parse.file import (
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import is_for_missing_service, render
 from configdb_sync.core.overrides.report.results import ExportResult
-from configdb_sync.core.overrides.validate.rules import Proposal, find_parent_rules, validate_and_convert_value
+from configdb_sync.core.overrides.validate.rules import Proposal, validate_and_convert_value
 from configdb_sync.core.overrides.validate.secret_values import is_multiline_password
 from configdb_sync.core.overrides.validate.values import InvalidRuleError
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
 
 
-def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterable[NodeData], now: datetime) -> Proposal:
+def build_proposal_to_recreate(rule: Rule, rules: KeyIndex[Rule], nodes: Iterable[NodeData], now: datetime) -> Proposal:
     """Return a proposal (a requested rule) that would recreate ``rule`` on nodes that have no overrides yet.
 
     The proposal becomes an entry in an exported overrides file. Flags that skip validation, such as ``new_key`` and
@@ -45,10 +45,11 @@ def build_proposal_to_recreate(rule: Rule, rules: Sequence[Rule], nodes: Iterabl
         data for data in nodes if rule.scope.matches(data.node) and not is_for_missing_service(data, rule)
     ]
     if nodes_in_scope and not any(starmap(is_multiline_password, iter_scalars(rule.value, rule.key))):
+        parents = rules.find_containing(rule.key[:-1])
         for new_key, change_type in ((False, False), (True, False), (False, True)):
             proposal = Proposal(rule, new_key=new_key, change_type=change_type, interpolate=interpolate)
             with suppress(InvalidRuleError):
-                if validate_and_convert_value(proposal, nodes_in_scope, find_parent_rules(rule, rules), now) == rule:
+                if validate_and_convert_value(proposal, nodes_in_scope, parents, now) == rule:
                     return proposal
     return Proposal(rule, new_key=True, new_node=not nodes_in_scope, change_type=True, interpolate=interpolate)
 
@@ -119,7 +120,8 @@ def export_overrides_file(view: OverrideView, name: str | None) -> ExportResult:
     # The key name that identifies a value as a secret may be in another rule or on any node, so search all documents.
     documents = (document for data in stored for document in render(data, rule_set, view.now).effective.values())
     variables_by_rule = assign_secret_variables(rules, view.load_masker(rule_set).with_secrets_in(documents))
-    proposals = [build_proposal_to_recreate(rule, rules, nodes, view.now) for rule in rules]
+    index = KeyIndex(rules)
+    proposals = [build_proposal_to_recreate(rule, index, nodes, view.now) for rule in rules]
     entries = tuple(build_entry(proposal, variables_by_rule.get(proposal.rule)) for proposal in proposals)
     content = FileContent(
         version=2, name=name, environment=view.storage.environment_id, complete=True, overrides=entries

@@ -19,6 +19,7 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import (
+    KeyIndex,
     NotAMappingError,
     get_value,
     is_overlapping,
@@ -28,7 +29,7 @@ from configdb_sync.core.inventory.keys import (
 )
 from configdb_sync.core.overrides.model.failures import ChangedLeaf, ChangedValue
 from configdb_sync.core.overrides.model.holds import HeldChanges, apply_holds, select_overlapping
-from configdb_sync.core.overrides.model.ledger import Dispute, Ledger, compute_digest
+from configdb_sync.core.overrides.model.ledger import Dispute, KeyDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
 from configdb_sync.core.overrides.options.node_services import is_service_missing
@@ -91,6 +92,16 @@ class Rendering:
         """The rules that are neither blocked nor ignored, by top-level key."""
         rules = (rule for rule in self.rules if rule not in self.blocked and rule not in self.ignored)
         return _group_by_top_level_key(rules)
+
+    @cached_property
+    def applied_index(self) -> KeyIndex[Rule]:
+        """The ``applied`` rules."""
+        return KeyIndex(rule for rules in self.applied.values() for rule in rules)
+
+    @cached_property
+    def synced_index(self) -> KeyIndex[KeyDigest]:
+        """The digests of the overridden keys in the node's files."""
+        return KeyIndex(self.data.ledger.synced)
 
     @cached_property
     def digests(self) -> Mapping[KeyPath, str]:

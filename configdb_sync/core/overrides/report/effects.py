@@ -3,7 +3,7 @@
 This module performs no I/O.
 """
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import reduce
 
@@ -32,7 +32,7 @@ def compute_state(
     rendering: Rendering,
     rule: Rule,
     missing_ids: Collection[str] = (),
-    deployments: Iterable[KeyDeployment] = (),
+    deployment: KeyDeployment | None = None,
 ) -> NodeState:
     """Return the state of a rule on one node.
 
@@ -40,7 +40,7 @@ def compute_state(
         rendering: The node's rendered overrides.
         rule: One of the rendering's rules.
         missing_ids: The nodes that the last full sync did not find.
-        deployments: The deployment state of the node's overridden keys.
+        deployment: The deployment state of the rule's key on the node.
     """
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
@@ -55,7 +55,7 @@ def compute_state(
     causes = [next((item for item in results if item.is_certain), None) for results in hidden_results.values()]
     if causes and all(causes):
         return NodeState(State.SHADOWED, str(causes[0]))
-    state = compute_key_state(rendering, rule.key, deployments)
+    state = compute_key_state(rendering, rule.key, deployment)
     documents = rendering.data.values, rendering.effective
     if is_json_equal(*(_get_values_by_source(get_blocks(files, rule.key[0]), rule.key) for files in documents)):
         state = replace(state, equals_fuel=True)
@@ -130,8 +130,8 @@ def _find_shadow_of_later_rule(rendering: Rendering, rule: Rule) -> NodeState | 
     ``a = {x: 1, y: 2}``, provided that this rule still changes ``y``.
     """
     data, top_key = rendering.data, rule.key[0]
-    rules = rendering.applied[top_key]
-    later_rules = [other for other in rules[rules.index(rule) + 1 :] if is_overlapping(other.key, rule.key)]
+    rules, related_rules = rendering.applied[top_key], rendering.applied_index.find_overlapping(rule.key)
+    later_rules = related_rules[related_rules.index(rule) + 1 :]
     if not later_rules:
         return None
     if top_key == CONFIGURATION_KEY:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import find_changed_paths, is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import get_value, is_prefix, overlaps_any
+from configdb_sync.core.inventory.keys import get_value, overlaps_any
 from configdb_sync.core.overrides.model.ledger import KeyDigest, compute_digest
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
@@ -50,7 +50,7 @@ def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
     The node's values in ConfigDB are not used as evidence of the file contents, because they may have come from Nailgun
     or another tool.
     """
-    seen = [entry for entry in rendering.data.ledger.synced if is_prefix(entry.key, key)]
+    seen = rendering.synced_index.find_containing(key)
     sources = {*rendering.targets.get(key, ()), *(entry.data_source for entry in seen if entry.key == key)}
     # The key may have been synced as part of a larger override, such as a mapping that has since been split.
     confirmed_sources = {
@@ -122,13 +122,12 @@ def is_unread(rendering: Rendering, key: KeyPath) -> bool:
     return key in rendering.targets and rendering.data.explain_unread(rendering.targets[key]) is not None
 
 
-def compute_key_state(rendering: Rendering, key: KeyPath, deployments: Iterable[KeyDeployment]) -> NodeState:
+def compute_key_state(rendering: Rendering, key: KeyPath, entry: KeyDeployment | None) -> NodeState:
     """Return the state of a key on a node: pending, synced, deployed or, if Hiera does not read its files, shadowed."""
     if find_pending_sources(rendering, key):
         return _PENDING
     if is_unread(rendering, key):
         return NodeState(State.SHADOWED)
-    entry = next((entry for entry in deployments if entry.key == key), None)
     if entry is None or entry.digest != rendering.digests.get(key):
         return _SYNCED_STATES[DeploymentState.UNKNOWN]
     return _SYNCED_STATES[entry.state]
@@ -144,9 +143,9 @@ def compute_key_states(rendering: Rendering, deployments: Collection[KeyDeployme
     # If Fuel had already wiped an override when it was removed, no file shows that the services still use its value.
     unsynced_removals = (entry for entry in deployments if entry.data_sources and entry.key not in rendering.targets)
     undeployed = {entry.key: _SYNCED_STATES[DeploymentState.UNKNOWN] for entry in unsynced_removals} | undeployed
-    states = {}
+    states, entries = {}, {entry.key: entry for entry in deployments}
     for key in sorted({*rendering.targets, *undeployed, *(entry.key for entry in rendering.data.ledger.synced)}):
-        state = compute_key_state(rendering, key, deployments)
+        state = compute_key_state(rendering, key, entries.get(key))
         if key in rendering.targets or state is _PENDING:
             states[key] = state
         elif key in undeployed:

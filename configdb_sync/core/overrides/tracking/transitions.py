@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.inventory.keys import is_overlapping, is_prefix
+from configdb_sync.core.inventory.keys import KeyIndex, is_prefix
 from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
 from configdb_sync.core.overrides.tracking.states import (
     NO_OVERRIDE,
@@ -89,9 +89,8 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
     old_keys = {entry.key: entry for entry in keys}
     # This sync stands in for the `main` stage if a deployment has ended without it.
     restoring_stage = Stage.MAIN if observation.awaits_main_stage else stage
-    changed_keys = [
-        new.key for new in observation.keys if new.key not in old_keys or old_keys[new.key].digest != new.digest
-    ]
+    changed = (new.key for new in observation.keys if new.key not in old_keys or old_keys[new.key].digest != new.digest)
+    changed_with_parents = {key[:length] for key in changed for length in range(len(key) + 1)}
     new_keys = []
     for observed in observation.keys:
         old = old_keys.get(observed.key)
@@ -101,7 +100,7 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
             # A new node gets most of its files only after the `pre` stage, which has already tracked the key.
             old = replace(old, data_sources=old.data_sources | observed.changed_sources)
         is_lost = _was_lost(observed, None if observation.was_wiped else restoring_stage)
-        if not observation.was_wiped and any(is_prefix(observed.key, key) for key in changed_keys):
+        if not observation.was_wiped and observed.key in changed_with_parents:
             is_lost = False  # The file has changed because of a rule inside the mapping.
         if old is None or old.digest != observed.digest or is_lost:
             entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
@@ -157,7 +156,7 @@ def _follow_fuel_values(
     """
     old_digests = {entry.key: entry.fuel_digest for entry in old_keys}
     still_deployed = {entry.key for entry in new_keys if not entry.state.is_outstanding}
-    undeployed_keys = [entry.key for entry in old_keys if not entry.repeats_fuel and entry.key not in still_deployed]
+    undeployed = KeyIndex(entry for entry in old_keys if not entry.repeats_fuel and entry.key not in still_deployed)
     entries = []
     for entry, observed in zip(new_keys, observation.keys, strict=True):
         if observed.fuel_digest is None or observation.is_new:
@@ -165,7 +164,7 @@ def _follow_fuel_values(
         elif entry.key in old_digests:
             repeats_fuel = observed.fuel_digest == old_digests[entry.key]
         else:
-            repeats_fuel = stage is None and not any(is_overlapping(entry.key, key) for key in undeployed_keys)
+            repeats_fuel = stage is None and not undeployed.find_overlapping(entry.key)
         if not (repeats_fuel and entry.is_removed):
             entries.append(replace(entry, fuel_digest=observed.fuel_digest if repeats_fuel else None))
     return entries

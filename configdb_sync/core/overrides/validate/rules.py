@@ -19,7 +19,7 @@ from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera import path_template
 from configdb_sync.basics.hiera.data_source_config import PLUGIN_ENTRIES_KEY
 from configdb_sync.basics.hiera.keys import KNOWN_FILES_HINT, KeyPath, format_key, get_option_title
-from configdb_sync.core.inventory.keys import get_value, guess_option_key, is_overlapping, is_prefix, suggest_keys
+from configdb_sync.core.inventory.keys import get_value, guess_option_key, is_overlapping, suggest_keys
 from configdb_sync.core.inventory.nodes import Inventory, Node, UnknownNodeError
 from configdb_sync.core.overrides.model.rules import Rule, iter_rule_leaves, select_active_rules
 from configdb_sync.core.overrides.options import service_options
@@ -114,11 +114,6 @@ def check_services(proposals: Iterable[Proposal], nodes: Sequence[NodeData]) -> 
                 hint="select nodes that run the service. If the service was just installed, sync the nodes first."
                 " If it will be installed later, use `new_node`",
             )
-
-
-def find_parent_rules(rule: Rule, rules: Iterable[Rule]) -> list[Rule]:
-    """Return the rules that are set on a parent key of ``rule.key``."""
-    return [other for other in rules if is_prefix(other.key, rule.key[:-1])]
 
 
 def validate_and_convert_value(

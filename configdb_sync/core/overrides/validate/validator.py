@@ -11,7 +11,7 @@ from functools import cache, cached_property, partial
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, iter_scalars
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import LayerBuilder
-from configdb_sync.core.inventory.keys import get_value, is_prefix
+from configdb_sync.core.inventory.keys import KeyIndex, get_value, is_prefix
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, Scope
@@ -29,7 +29,6 @@ from configdb_sync.core.overrides.validate.raw_blocks import validate_raw_block
 from configdb_sync.core.overrides.validate.rules import (
     Proposal,
     check_proposal,
-    find_parent_rules,
     validate_and_convert_value,
 )
 from configdb_sync.core.overrides.validate.secret_values import (
@@ -77,6 +76,10 @@ class Validator:
         replaced_ids = {rule.id for rule in self.proposed}
         rules = [rule for rule in self.rule_set.rules if rule.id not in replaced_ids]
         return Interpolator(self._read_node, [*rules, *self.proposed], self.now)
+
+    @cached_property
+    def _proposed_index(self) -> KeyIndex[Rule]:
+        return KeyIndex(self.proposed)
 
     @cached_property
     def _read_node(self) -> Callable[[Node], NodeData]:
@@ -167,7 +170,7 @@ class Validator:
         check_new_names(rule, nodes, read_samples, self.interpolator)
         # One change may set both a mapping and a key in it. A rule that is in the way is either taken over, or the
         # reason to refuse this one.
-        rules = [*self.rule_set.rules, *find_parent_rules(rule, self.proposed)]
+        rules = [*self.rule_set.rules, *self._proposed_index.find_containing(rule.key[:-1])]
         rule = validate_and_convert_value(
             # ConfigDB's API has no flag for a new key, so a raw document may have any keys.
             replace(proposal, new_key=True) if rule.scope.is_level else proposal,
