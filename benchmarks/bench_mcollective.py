@@ -54,7 +54,7 @@ def measure(full: bool) -> Iterator[Measurement]:
         yield Measurement(
             f"read of {node_count} nodes / round trip and transfer",
             results["read"] / (results["round trip"] + results["transfer"]),
-            maximum=3.2,
+            maximum=3,
             detail=", ".join(f"{name} {results[name]:.2f} s" for name in ("read", "round trip", "transfer")),
             summary=Summary.BUS,
         )

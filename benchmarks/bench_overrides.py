@@ -45,7 +45,7 @@ def _measure_rule_overhead(directory: Path, node_count: int, rounds: int) -> Ite
         [with_rules.seconds for with_rules, _ in usage_pairs], [without.seconds for _, without in usage_pairs]
     )
     name = f"idle sync of {node_count} nodes, {RULE_COUNT} rules / none"
-    yield Measurement(name, ratio, maximum=1.45, detail=detail, summary=Summary.RULES)
+    yield Measurement(name, ratio, maximum=1.3, detail=detail, summary=Summary.RULES)
     yield Measurement(
         "additional requests", _count_sync_requests(cloud_dir) - _count_sync_requests(baseline_dir), "", maximum=5
     )

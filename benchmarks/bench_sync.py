@@ -90,7 +90,7 @@ def _measure_idle_sync(directory: Path, node_count: int, rounds: int) -> Iterato
         first_seconds, *idle_times = (time_sync(f"state-{round_number}") for _ in range(4))
         time_pairs.append((min(idle_times), first_seconds))
     yield _build_time_ratio(
-        f"idle sync of {node_count} nodes / first sync", time_pairs, maximum=0.15, summary=Summary.IDLE_SYNC
+        f"idle sync of {node_count} nodes / first sync", time_pairs, maximum=0.14, summary=Summary.IDLE_SYNC
     )
 
 

@@ -24,7 +24,6 @@ from tests.peers import postgresql
 BODY = json.dumps({"deployment_mode": COUNTER}).encode()
 HIERA_CONFIG = Path(__file__).parents[1] / "examples/small-cloud/node-2/etc/hiera.yaml"
 """Every deployed node has this file. Without it, the server has to look up the node's name for each request."""
-MINIMUMS = {"SQLite": 0.05, "PostgreSQL": 0.03}
 
 
 def measure(full: bool) -> Iterator[Measurement]:
@@ -52,7 +51,7 @@ def measure(full: bool) -> Iterator[Measurement]:
             with run_configdb(state, *options, "--workers", "2") as server:
                 label = f"PUT of a node's overrides on {node_count} synced nodes, {name}, rate / tuning-box"
                 workload = Workload(server.port, "PUT", paths, server.headers, BODY)
-                yield compare_rates(label, workload, baseline_workload, rounds, seconds=2.0, minimum=MINIMUMS[name])
+                yield compare_rates(label, workload, baseline_workload, rounds, seconds=2.0, minimum=0.06)
 
 
 if __name__ == "__main__":

@@ -77,7 +77,7 @@ def measure(full: bool) -> Iterator[Measurement]:
         samples = [(_time_watch(env, trees, services), _time_watch(env, trees, None)) for _ in range(ROUNDS)]
     checked, unchecked = map(statistics.median, zip(*samples, strict=True))
     name = f"idle watch of {node_count} nodes, {len(OPTION_NAMES)} options checked / unchecked"
-    yield Measurement(name, checked / unchecked, maximum=1.5, detail=f"{checked:.2f} s and {unchecked:.2f} s of CPU")
+    yield Measurement(name, checked / unchecked, maximum=1.3, detail=f"{checked:.2f} s and {unchecked:.2f} s of CPU")
     yield Measurement("additional requests per node", bus.request_count / ROUNDS / node_count, "", maximum=1, minimum=1)
 
 

@@ -16,6 +16,7 @@ from benchmarks import bench_hiera, wide_cases
 from benchmarks.installation import CHECKOUT, CaseError, Installation, Service, export_commit
 from benchmarks.measurement import Measurement, main
 from benchmarks.servers import Server
+from benchmarks.trees import ENVIRONMENT_ID
 from benchmarks.wide_cases import Case
 
 BASELINE = "6e105169"
@@ -23,6 +24,7 @@ BASELINE = "6e105169"
 SMALL, LARGE = 20, 200
 """The goals apply to ``LARGE`` nodes. A constant cost may grow by ``MAX_GROWTH`` from ``SMALL`` to ``LARGE``."""
 MAX_GROWTH = 1.5
+MAX_RULE_GROWTH = 12
 _GET_COUNT = 3
 
 type Row = tuple[Case, float, float | None]
@@ -47,6 +49,26 @@ def measure(full: bool) -> Iterator[Measurement]:
             if case.is_constant:
                 growth = seconds / seconds_by_size[SMALL][case]
                 yield Measurement(f"{LARGE} / {SMALL} nodes: {case}", growth, maximum=MAX_GROWTH)
+
+    few, many = (_time_large_rule_set(count) for count in ((200, 2000) if full else (20, 200)))
+    for name, seconds in many.items():
+        yield Measurement(f"ten times the rules: {name}", seconds / few[name], maximum=MAX_RULE_GROWTH)
+
+
+def _time_large_rule_set(count: int) -> dict[str, float]:
+    """Return the seconds of each step with one tool's service options on three nodes."""
+    with tempfile.TemporaryDirectory() as directory:
+        installation = Installation(CHECKOUT, Path(directory))
+        installation.write_cloud(3)
+        installation.write_rule_set("options", wide_cases.build_options(count))
+        installation.run_command(Case("sync --from nodes"))
+        commands = ("override apply options.json", "sync", "override list")
+        seconds = {text: installation.run_command(Case(text)) for text in commands}
+        with installation.serve("tenants", "--admin", "127.0.0.1:0") as service:
+            case = Case(f"GET /environments/{ENVIRONMENT_ID}/rules/options")
+            seconds["GET"] = min(service.request(case) for _ in range(_GET_COUNT))
+            seconds["GET (304)"] = min(service.poll(case) for _ in range(_GET_COUNT))
+        return seconds
 
 
 def _compare(rows: Sequence[Row], node_count: int) -> Iterator[Measurement]:

@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from io import BytesIO
 from pathlib import Path
+from typing import Any
 
 import requests
 
@@ -49,7 +50,11 @@ class Installation:
         """Create the nodes' files and the tools' overrides files."""
         write_environment(self.directory / "nodes", node_count, ENVIRONMENT_ID)
         for name, entries in build_rule_sets(node_count).items():
-            (self.directory / f"{name}.json").write_text(json.dumps({"version": 1, "name": name, "overrides": entries}))
+            self.write_rule_set(name, entries)
+
+    def write_rule_set(self, name: str, entries: list[dict[str, Any]]) -> None:
+        """Create the overrides file ``NAME.json``."""
+        (self.directory / f"{name}.json").write_text(json.dumps({"version": 1, "name": name, "overrides": entries}))
 
     def _start(self, *command: str, **options: object) -> subprocess.Popen[str]:
         environ = os.environ | {

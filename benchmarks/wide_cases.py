@@ -44,14 +44,17 @@ NOT_TIMED = {
 }
 
 
+def build_options(count: int) -> list[dict[str, Any]]:
+    """Return entries that set service options on all nodes."""
+    keys = (f"nova.conf:DEFAULT/quota_{number}" for number in range(count))
+    return [{"key": key, "value": 10, "all": True, "new_key": True} for key in keys]
+
+
 def build_rule_sets(node_count: int) -> dict[str, list[dict[str, Any]]]:
     """Return the entries of three tools: 300 rules for all nodes, for roles and for single nodes."""
     roles = sorted({choose_roles(node_id)[0] for node_id in range(1, node_count + 1)})
     return {
-        "security": [
-            {"key": f"nova.conf:DEFAULT/quota_{number}", "value": number, "all": True, "new_key": True}
-            for number in range(60)
-        ],
+        "security": build_options(60),
         "tuning": [
             {"key": f"tuning.limit_{number}", "value": number, "role": roles[number % len(roles)], "new_key": True}
             for number in range(140)
