@@ -256,6 +256,11 @@ class ServiceApi:
         change = partial(apply_overrides_file, file=file, options=options)
         return change_overrides(session, environment_id, None, change, dry_run=dry_run, check_unchanged=False)
 
+    def has_rule_set(self, environment_id: int, name: str) -> bool:
+        """Return whether a tool or overrides file manages any rule. This computes no states, so it reads no node."""
+        with self.open_view(environment_id) as view:
+            return any(rule.manager == name for rule in view.read_rules().rules)
+
     def read_rule_sets(self, environment_id: int) -> dict[str, ManagedRules]:
         """Return the rules of each tool or overrides file, by name. See ``group_by_manager``."""
         with self.open_view(environment_id) as view:

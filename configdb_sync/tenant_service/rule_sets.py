@@ -45,7 +45,8 @@ def list_rule_sets(request: Request[Query]) -> ApiResponse:
 
 def show_rule_set(request: Request[Query]) -> ApiResponse:
     """Show a rule set with the state of each rule."""
-    managed = _read_rule_set(request)
+    exists = request.context.documents.has_rule_set(request.environment, request.match.rule_set)
+    managed = _read_rule_set(request) if exists else ManagedRules()
     if not managed.statuses:
         raise _build_missing_error(request)
     view = bodies.build_view(request.environment, request.match.rule_set, managed)

@@ -80,6 +80,14 @@ def test_rule_follows_fuel_and_new_nodes_until_the_set_is_deleted(cloud: Cloud, 
     assert (api.get(URL).status, api("DELETE", URL).status) == (404, 404)
 
 
+def test_missing_set_is_reported_without_reading_a_node(cloud: Cloud, api: AdminEndpoint) -> None:
+    put(api, WORKERS)
+    cloud.command_line.requests.clear()
+    assert api.get(f"{URL}-other").status == 404
+    paths = [request.path for request in cloud.command_line.requests]
+    assert (bool(paths), [path for path in paths if "/nodes/" in path]) == (True, [])
+
+
 def test_one_request_is_one_change_and_repeating_it_changes_nothing(cloud: Cloud, api: AdminEndpoint) -> None:
     body = {"overrides": [PORT, WORKERS | {"value": "4"}], "reason": "ticket 7"}
     first, second = (api("PUT", URL, body).json for _ in range(2))
