@@ -89,6 +89,13 @@ A sync records which of these files exist on each node.
 
 KNOWN_PROGRAMS = frozenset(program for file in OPTION_FILES.values() for program in file.programs)
 
+AGENT_PROGRAMS: Mapping[str, str] = {
+    "ceilometer-agent-central": "ceilometer-polling",
+    "ceilometer-agent-compute": "ceilometer-polling",
+    "neutron-ovs-agent": "neutron-openvswitch-agent",
+}
+"""Maps Fuel's Pacemaker resource agents to the programs that they run, where the two names differ."""
+
 _TYPES_PER_NAME = Counter(PurePosixPath(file.path).name for file in OPTION_FILES.values())
 FILE_NAMES: Mapping[str, str] = {
     resource_type: name if _TYPES_PER_NAME[name := PurePosixPath(path).name] == 1 else path.removeprefix("/etc/")

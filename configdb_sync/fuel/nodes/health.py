@@ -97,6 +97,7 @@ class HealthSample:
 
     - Services: the name of an init service, ``pacemaker:PRIMITIVE``, ``haproxy:BACKEND``, ``apache:APPLICATION``,
       ``rabbitmq:PROGRAM``, ``ceph:osd.ID``, ``ceph:mon``, ``ceph:connection`` and ``mongodb:member``.
+      If a primitive's ID does not reveal its program, the item is ``pacemaker:PRIMITIVE@PROGRAM``.
     - Readiness probes: ``api:NAME``, ``database:PROGRAM``, ``router:ID``, ``dhcp:NETWORK_ID``,
       ``bridge:external``, ``volume:BACKEND`` and ``galera:synced``.
 
@@ -114,6 +115,7 @@ class HealthSample:
         stopped: The init services that are neither running nor about to start.
         unmanaged: The programs that Pacemaker started on this node but does not currently manage, for example because
             of maintenance mode.
+        movable: The programs that Pacemaker may move from one node to another.
         reasons: Maps items to the reason for their failure, such as ``HTTP 503``, if the check reports one.
         listed_kinds: Contains ``router`` if the checks could list all routers that are assigned to this node, and
             ``dhcp`` if they could list all of its DHCP servers. Only then does a missing item prove that it is no
@@ -130,6 +132,7 @@ class HealthSample:
     unstable: frozenset[str] = frozenset()
     stopped: frozenset[str] = frozenset()
     unmanaged: frozenset[str] = frozenset()
+    movable: frozenset[str] = frozenset()
     reasons: Mapping[str, str] = field(default_factory=dict)
     listed_kinds: frozenset[str] = frozenset()
     age: float = field(default=0, compare=False)
@@ -183,7 +186,7 @@ def get_program(item: str) -> str:
     """Return the program that a health item belongs to, such as ``heat-engine`` for ``pacemaker:p_heat-engine``."""
     match item.split(":", 1):
         case ["pacemaker", primitive]:
-            return get_resource_program(primitive)
+            return primitive.partition("@")[2] or get_resource_program(primitive)
         case ["haproxy" | "api", backend]:
             return _BACKEND_PROGRAMS.get(backend, backend)
         case ["apache" | "database" | "rabbitmq", program]:
@@ -212,10 +215,9 @@ def parse_health(outputs: Mapping[str, CommandOutput]) -> HealthSample:
     results = {check.name: _parse_check(check, outputs[check.name]) for check in CHECKS}
     samples = results.values()
     healthy = {item: mark for sample in samples for item, mark in sample.healthy.items()}
-    # Ignore the RabbitMQ connection of Ironic's nova-compute, because Pacemaker may move that daemon to another
-    # controller.
-    if "pacemaker:p_nova_compute_ironic" in healthy:
-        healthy.pop("rabbitmq:nova-compute", None)
+    # Ignore the RabbitMQ connections of a daemon that may move to another controller, such as Ironic's nova-compute.
+    for program in results["pacemaker"].movable:
+        healthy.pop(f"rabbitmq:{program}", None)
     return replace(
         results["init"],
         age=0 if results["pacemaker"].unstable else results["init"].age,
@@ -280,20 +282,27 @@ def _parse_pacemaker(lines: list[str]) -> HealthSample:
     crashed = set()
     for resource in cluster.resources:
         item = f"pacemaker:{resource.primitive}"
+        if get_program(item) != resource.program:
+            item += f"@{resource.program}"
+        pids, expected_count = cluster.pids.get(resource.program, []), cluster.count_local_resources(resource.program)
         if not cluster.is_started(resource):
             # A stopped resource that has not failed is disabled, banned or intended for other nodes.
             if resource.has_failed_here:
                 unhealthy.add(item)
         elif resource.program not in KNOWN_PROGRAMS or cluster.node not in resource.nodes:
             healthy[item] = ""
-        elif pid := cluster.pids.get(resource.program):
+        elif len(pids) >= expected_count:
             # Require a process, because Pacemaker reports a dead daemon as started until the next monitor operation.
-            healthy[item] = pid
+            # The resources of one program are judged together, because their processes cannot be told apart.
+            healthy[item] = " ".join(pids[:expected_count])
         else:
             crashed.add(item)
     local_resources = (resource for resource in cluster.resources if cluster.node in resource.nodes)
     unmanaged = frozenset(resource.program for resource in local_resources if not resource.is_managed)
-    return HealthSample(healthy, frozenset(unhealthy), unstable=frozenset(crashed), unmanaged=unmanaged)
+    movable = frozenset(resource.program for resource in cluster.resources if not resource.clone)
+    return HealthSample(
+        healthy, frozenset(unhealthy), unstable=frozenset(crashed), unmanaged=unmanaged, movable=movable
+    )
 
 
 def _parse_quorum(lines: list[str]) -> HealthSample:

@@ -9,10 +9,16 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from xml.etree import ElementTree as ET
 
+from configdb_sync.basics.hiera.option_files import AGENT_PROGRAMS, KNOWN_PROGRAMS
+
 _NAME = re.compile(r"\w[\w.:-]{0,255}", re.ASCII)
 _OPERATION = re.compile(r"(?P<primitive>[^:]+)(:\d+)?_(?P<action>[a-z]+_\d+)")
 _PROBE = "monitor_0"
-_PROGRAMS = {"p_ceilometer-agent-central": "ceilometer-polling", "p_nova_compute_ironic": "nova-compute"}
+_PROGRAMS_BY_ID_PREFIX = {
+    "p_ceilometer-agent-central": "ceilometer-polling",
+    "p_ceilometer_agent_compute_vmware_": "ceilometer-polling",
+    "p_nova_compute_": "nova-compute",
+}
 
 
 @dataclass(frozen=True)
@@ -20,22 +26,20 @@ class PacemakerResource:
     """A Pacemaker primitive with all of its instances.
 
     Attributes:
+        program: The daemon that the resource runs. Several resources can run the same program. For example, Fuel
+            creates a ``nova-compute`` resource for each vCenter cluster, and one for Ironic.
         clone: The ID of the enclosing clone or master resource, or an empty string for a single-instance resource.
         nodes: The nodes on which the resource is started and has not failed.
         has_failed_here: Whether Pacemaker has recorded a failure on this node. The resource may have recovered since.
     """
 
     primitive: str
+    program: str
     clone: str
     nodes: frozenset[str]
     has_failed_here: bool
     is_managed: bool
     is_in_group: bool
-
-    @property
-    def program(self) -> str:
-        """The name of the daemon that this resource runs."""
-        return get_resource_program(self.primitive)
 
     @property
     def ids(self) -> set[str]:
@@ -50,7 +54,7 @@ class PacemakerState:
     Attributes:
         node: This node's name in Pacemaker.
         is_member: Whether this node is online, has quorum and is not in standby.
-        pids: Maps each known program that runs on this node to the ID of its oldest process.
+        pids: Maps each known program that runs on this node to the IDs of its main processes, oldest first.
         dependencies: Pairs of resource IDs. Stopping the first resource may also stop the second.
         bans: The IDs of the constraints that permanently ban resources from this node, keyed by resource.
     """
@@ -58,7 +62,7 @@ class PacemakerState:
     node: str
     is_member: bool
     resources: tuple[PacemakerResource, ...]
-    pids: Mapping[str, str]
+    pids: Mapping[str, list[str]]
     dependencies: frozenset[tuple[str, str]]
     bans: Mapping[str, str]
 
@@ -68,6 +72,10 @@ class PacemakerState:
         A cloned resource is considered running only if it runs on this node. Any other resource may run on any node.
         """
         return self.node in resource.nodes if resource.clone else bool(resource.nodes)
+
+    def count_local_resources(self, program: str) -> int:
+        """Return the number of resources that run a program on this node."""
+        return sum(resource.program == program and self.node in resource.nodes for resource in self.resources)
 
     def find_dependent_programs(self, resource: PacemakerResource) -> set[str]:
         """Return the resource's program, and every other program that may stop when the resource stops."""
@@ -79,8 +87,9 @@ class PacemakerState:
 
 
 def get_resource_program(primitive: str) -> str:
-    """Return the name of the daemon that is managed by a Pacemaker primitive in a Fuel cluster."""
-    return _PROGRAMS.get(primitive, primitive.removeprefix("p_"))
+    """Return the daemon that a primitive's ID suggests. Use ``PacemakerResource.program`` if it is available."""
+    programs = (program for prefix, program in _PROGRAMS_BY_ID_PREFIX.items() if primitive.startswith(prefix))
+    return next(programs, primitive.removeprefix("p_"))
 
 
 def parse_cluster(lines: list[str]) -> PacemakerState:
@@ -96,11 +105,14 @@ def parse_cluster(lines: list[str]) -> PacemakerState:
     state = next((entry.attrib for entry in root.iterfind("*/nodes/node") if entry.get("name") == node), {})
     has_quorum = root.find("*/summary/current_dc[@with_quorum='true']") is not None
     is_leaving = any(state.get(flag) == "true" for flag in ("standby", "unclean", "shutdown"))
+    pids: dict[str, list[str]] = {}
+    for process in root.iterfind("process"):
+        pids.setdefault(_get_name(process, "program"), []).append(_get_name(process, "pid"))
     return PacemakerState(
         node=node,
         is_member=has_quorum and state.get("online") == "true" and not is_leaving,
         resources=tuple(_parse_resources(root, node, is_in_maintenance=state.get("maintenance") == "true")),
-        pids={_get_name(process, "program"): _get_name(process, "pid") for process in root.iterfind("process")},
+        pids=pids,
         dependencies=frozenset(_parse_dependencies(root)),
         bans={
             ban.get("rsc", ""): _get_name(ban, "id")
@@ -122,8 +134,12 @@ def _parse_resources(root: ET.Element, node: str, *, is_in_maintenance: bool) ->
             active = [instance for instance in instances if instance.get("active") == "true"]
             local = [instance for instance in instances if node in _list_nodes([instance])]
             is_managed = any(instance.get("managed") == "true" for instance in local or instances)
+            agent = instances[0].get("resource_agent", "").rpartition(":")[2]
+            program = AGENT_PROGRAMS.get(agent, agent)
             yield PacemakerResource(
                 primitive=primitive,
+                # The ID is the better name if the agent is generic, or is named like "mysql-wss" or "ns_haproxy".
+                program=program if program in KNOWN_PROGRAMS else get_resource_program(primitive),
                 clone=_get_name(parent, "id") if parent.tag == "clone" else "",
                 nodes=_list_nodes(active) - _list_nodes(failed),
                 has_failed_here=primitive in failed_primitives or node in _list_nodes(failed),

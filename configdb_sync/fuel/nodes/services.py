@@ -207,8 +207,8 @@ class NodeServices:
     def restart(self, programs: Mapping[str, Collection[str]]) -> dict[str, frozenset[str] | NodeError]:
         """Restart or start the given programs on each node, and return the programs that were restarted or started.
 
-        For a Pacemaker resource, only the instance on that node is restarted. Apache is reloaded once for all of its
-        applications.
+        For a Pacemaker resource, only the instance on that node is restarted. If several resources run a program, they
+        are restarted one by one. Apache is reloaded once for all of its applications.
 
         A program is skipped, and omitted from the result, in these cases:
 

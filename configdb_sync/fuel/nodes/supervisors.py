@@ -29,14 +29,15 @@ def plan_restart(programs: Collection[str], outputs: Mapping[str, CommandOutput]
             raise NodeError(f"cannot determine which programs {name.title()} runs: {failure}")
     cluster_lines = split_lines(outputs["pacemaker"].stdout)
     cluster = parse_cluster(cluster_lines) if cluster_lines else None
-    resources = {resource.program: resource for resource in cluster.resources} if cluster else {}
     apache_programs = list_apache_programs(split_lines(outputs["apache"].stdout))
     steps, reloaded = [], []
     for program in dict.fromkeys(programs):
+        resources = [resource for resource in cluster.resources if resource.program == program] if cluster else []
         # Check Pacemaker first. Its daemons also have init jobs, but using such a job would start a second copy.
-        if cluster and program in resources:
-            if _is_restartable(cluster, resources[program], programs):
-                steps += _build_pacemaker_step(cluster, resources[program])
+        if cluster and resources:
+            for resource in resources:
+                if _is_restartable(cluster, resource, programs):
+                    steps += _build_pacemaker_step(cluster, resource, is_shared=len(resources) > 1)
         elif _is_under_apache(program, apache_programs):
             reloaded.append(program)
         else:
@@ -60,7 +61,7 @@ def _is_restartable(cluster: PacemakerState, resource: PacemakerResource, progra
     return cluster.node in resource.nodes and cluster.find_dependent_programs(resource) <= set(programs)
 
 
-def _build_pacemaker_step(cluster: PacemakerState, resource: PacemakerResource) -> list[str]:
+def _build_pacemaker_step(cluster: PacemakerState, resource: PacemakerResource, *, is_shared: bool) -> list[str]:
     if banned_ids := resource.ids & cluster.bans.keys():
         ban = cluster.bans[min(banned_ids)]
         raise NodeError(
@@ -68,4 +69,5 @@ def _build_pacemaker_step(cluster: PacemakerState, resource: PacemakerResource) 
         )
     needs_cleanup = resource.has_failed_here or not cluster.is_started(resource)
     cleanup = "cleanup" if needs_cleanup else ""
-    return ["pacemaker", resource.program, resource.primitive, resource.clone, cluster.node, cleanup]
+    shared = "shared" if is_shared else ""
+    return ["pacemaker", resource.program, resource.primitive, resource.clone, cluster.node, cleanup, shared]

@@ -5,6 +5,8 @@ import itertools
 import pytest
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.core.deploy.execute.service_restarts import ServiceSupervisor
+from configdb_sync.core.deploy.plan import Batch
 from configdb_sync.core.deploy.report import DegradedClusterError, ServiceStoppedError
 from configdb_sync.core.deploy.verify.health import HealthMonitor
 from configdb_sync.core.deploy.verify.stability import SETTLE_SECONDS
@@ -60,6 +62,17 @@ def test_daemon_that_its_supervisor_has_given_up_is_started(controllers: MemoryC
     controllers.engine.actions["update_hosts"] = lambda _: controllers.nodes["1"].stop(SCHEDULER)
     controllers.deploy()
     assert SCHEDULER in controllers.nodes["1"].processes
+
+
+def test_failed_resource_is_started_although_another_resource_runs_its_program(controllers: MemoryCloud) -> None:
+    node = controllers.nodes["1"]
+    node.start(SCHEDULER)
+    failed, running = (f"pacemaker:{name}@{SCHEDULER}" for name in "ab")
+    node.items |= {failed, running}
+    node.broken_items.add(failed)
+    old_pid = node.processes[SCHEDULER].pid
+    ServiceSupervisor(controllers.bus.services).revive(Batch({"1": ()}), {"1": {failed}})
+    assert node.processes[SCHEDULER].pid != old_pid
 
 
 @pytest.mark.parametrize("redeploy", [False, True])

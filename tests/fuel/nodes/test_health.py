@@ -13,8 +13,8 @@ HEADER = (
 ENGINE = "pacemaker:p_heat-engine"
 
 
-def build_resource(name: str, node: str = "n1", failed: str = "false") -> str:
-    return f"""<resource id="{name}" resource_agent="ocf::fuel:x" role="Started" active="true" orphaned="false"
+def build_resource(name: str, node: str = "n1", failed: str = "false", agent: str = "x") -> str:
+    return f"""<resource id="{name}" resource_agent="ocf::fuel:{agent}" role="Started" active="true" orphaned="false"
         managed="true" failed="{failed}" failure_ignored="false" nodes_running_on="1" >
         <node name="{node}" id="1" cached="false"/></resource>"""
 
@@ -83,9 +83,39 @@ def test_node_must_be_a_full_member(flag: str) -> None:
     assert parse(pacemaker=flipped).unhealthy == {MEMBERSHIP}
 
 
-def test_connections_of_a_daemon_that_may_move_do_not_count() -> None:
-    cluster = build_cluster(build_resource("p_nova_compute_ironic", "n2"))
-    assert "rabbitmq:nova-compute" not in parse(pacemaker=cluster, rabbitmq="5 nova-compute").healthy
+@pytest.mark.parametrize("primitive", ["p_nova_compute_ironic", "p_nova_compute_vmware_vcenter-a", "p_hypervisor"])
+def test_connections_of_a_daemon_that_may_move_do_not_count(primitive: str) -> None:
+    cluster = build_cluster(build_resource(primitive, "n2", agent="nova-compute") + build_clone("p_heat-engine"))
+    healthy = parse(pacemaker=cluster, rabbitmq="5 nova-compute\n6 heat-engine").healthy
+    assert ("rabbitmq:nova-compute" in healthy, "rabbitmq:heat-engine" in healthy) == (False, True)
+
+
+@pytest.mark.parametrize(
+    ("primitive", "agent", "program"),
+    [
+        ("p_nova_compute_vmware_vcenter-a", "nova-compute", "nova-compute"),
+        ("p_ceilometer_agent_compute_vmware_vcenter_a", "ceilometer-agent-compute", "ceilometer-polling"),
+        ("p_neutron-plugin-openvswitch-agent", "neutron-ovs-agent", "neutron-openvswitch-agent"),
+        ("p_hypervisor", "nova-compute", "nova-compute"),
+        ("p_cinder-volume", "anything", "cinder-volume"),
+    ],
+)
+def test_resource_agent_gives_the_program(primitive: str, agent: str, program: str) -> None:
+    cluster = build_cluster(build_resource(primitive, agent=agent)).replace("heat-engine", program)
+    assert plan_restart([program], build_outputs(pacemaker=cluster))[:3] == ["pacemaker", program, primitive]
+    assert [mark for item, mark in parse(pacemaker=cluster).healthy.items() if get_program(item) == program] == ["7"]
+
+
+def test_each_resource_of_a_program_needs_a_process_and_is_restarted() -> None:
+    nodes = {"a": "n1", "b": "n1", "c": "n2"}
+    cluster = build_cluster("".join(build_resource(name, node, agent="heat-engine") for name, node in nodes.items()))
+    assert plan_restart(["heat-engine"], build_outputs(pacemaker=cluster)) == [
+        *("pacemaker", "heat-engine", "a", "", "n1", "", "shared"),
+        *("pacemaker", "heat-engine", "b", "", "n1", "", "shared"),
+    ]
+    assert parse(pacemaker=cluster).healthy.keys() == {MEMBERSHIP, "pacemaker:c@heat-engine"}
+    complete = cluster.replace("</cluster>", '<process program="heat-engine" pid="8"/></cluster>')
+    assert parse(pacemaker=complete).healthy["pacemaker:b@heat-engine"] == "7 8"
 
 
 @pytest.mark.parametrize(

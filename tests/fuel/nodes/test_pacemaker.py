@@ -19,6 +19,14 @@ from tests.fuel.nodes.containers import Container, connect, run_container
 NODE_IDS = ("1", "2", "3")
 CLONES = ("p_heat-engine", "murano-engine", "sahara-engine", "nova-cert", "neutron-l3-agent", "neutron-metadata-agent")
 POLLING = "p_ceilometer-agent-central"
+SHARED = {
+    "p_nova_compute_ironic": ("nova-compute", "nova-compute"),
+    "p_nova_compute_vmware_vcenter-a": ("nova-compute", "nova-compute"),
+    "p_nova_compute_vmware_vcenter-b": ("nova-compute", "nova-compute"),
+    "p_ceilometer_agent_compute_vmware_vcenter_a": ("ceilometer-polling", "ceilometer-agent-compute"),
+    POLLING: ("ceilometer-polling", "ceilometer-agent-central"),
+}
+"""The program and the agent of the resources that Fuel creates for Ironic, Ceilometer and two vCenter clusters."""
 
 COROSYNC = """
 totem {
@@ -45,26 +53,27 @@ nodelist {
 """
 AGENT = """#!/bin/bash
 program=$OCF_RESKEY_program
+pid_file=/run/${OCF_RESOURCE_INSTANCE%:*}.pid
 echo $1 >>/run/$program.actions
 case $1 in
 meta-data) echo '<resource-agent name="daemon"><version>1.0</version><parameters/><actions/></resource-agent>' ;;
-monitor) [ -e /run/$program.pid ] || exit 7 ;;
+monitor) [ -e $pid_file ] || exit 7 ;;
 start)
     [ ! -e /run/$program.broken ] || { echo 'ocf-exit-reason:CANARY' >&2; exit 1; }
     user=$(id -u "${program%%-*}") || user=0
     setsid setpriv --reuid=$user bash -c "exec -a /usr/bin/$program sleep infinity" >/dev/null 2>&1 &
-    echo $! >/run/$program.pid ;;
+    echo $! >$pid_file ;;
 stop)
     while [ -e /run/$program.slow ]; do touch /run/$program.stopping; sleep 0.1; done
-    kill $(cat /run/$program.pid)
-    rm -f /run/$program.pid ;;
+    kill $(cat $pid_file)
+    rm -f $pid_file ;;
 *) exit 3 ;;
 esac
 """
 
 
-def build_primitive(name: str, program: str) -> str:
-    return f"""<primitive id="{name}" class="ocf" provider="fuel" type="daemon">
+def build_primitive(name: str, program: str, agent: str = "daemon") -> str:
+    return f"""<primitive id="{name}" class="ocf" provider="fuel" type="{agent}">
         <instance_attributes id="{name}-a"><nvpair id="{name}-p" name="program" value="{program}"/>
         <nvpair id="{name}-s" name="password" value="CANARY"/></instance_attributes></primitive>"""
 
@@ -94,7 +103,8 @@ def start_pacemaker(node: Container) -> None:
     members = "".join(f"node {{\nring0_addr: 10.0.0.{n}\nname: host{n}.test\nnodeid: {n}\n}}\n" for n in NODE_IDS)
     node.run("mount -t tmpfs none /etc/corosync; mount -t tmpfs none /usr/lib/ocf/resource.d")
     node.write("/etc/corosync/corosync.conf", COROSYNC % members)
-    node.write("/usr/lib/ocf/resource.d/fuel/daemon", AGENT)
+    for agent in {"daemon", *(agent for _, agent in SHARED.values())}:
+        node.write(f"/usr/lib/ocf/resource.d/fuel/{agent}", AGENT)
     node.write("/run/configuration.xml", build_configuration())
     node.run("""
         mkdir -p /var/lib/corosync /var/lib/pacemaker/cib /var/log/pacemaker
@@ -143,7 +153,7 @@ def test_dead_daemon_is_not_healthy_although_pacemaker_shows_it_as_started(clust
     node = cluster[1]
     # Another user's process of that name neither hides the failure nor holds up the restart.
     node.start("setpriv --reuid=nobody bash -c 'exec -a /usr/bin/heat-engine sleep infinity'")
-    node.run("kill $(cat /run/heat-engine.pid)")
+    node.run("kill $(cat /run/p_heat-engine.pid)")
     node.wait_for_health(lambda health: "pacemaker:p_heat-engine" not in health.healthy)
     assert "host2.test" in node.run("crm_resource --resource clone_p_heat-engine --locate")
     assert node.restart("heat-engine") == {"heat-engine"}
@@ -230,6 +240,34 @@ def test_single_instance_is_restarted_only_by_its_node(cluster: list[Container])
     assert next(node for node in cluster if node != host).restart("ceilometer-polling") == set()
     assert host.restart("ceilometer-polling") == {"ceilometer-polling"}
     assert host.wait_for_mark(f"pacemaker:{POLLING}") != mark
+
+
+def test_all_resources_of_a_program_are_checked_and_restarted(cluster: list[Container]) -> None:
+    node = cluster[0]
+    primitives = "".join(build_primitive(name, *SHARED[name]) for name in SHARED if name != POLLING)
+    node.run(f"cibadmin --modify --allow-create --scope resources --xml-text '<resources>{primitives}</resources>'")
+    for name in SHARED:
+        preference = f'<rsc_location id="prefer-{name}" rsc="{name}" node="host1.test" score="100"/>'
+        node.run(f"cibadmin --create --scope constraints --xml-text '{preference}'")
+    node.run("crm_resource --wait")
+    items = {f"pacemaker:{name}" for name in SHARED}
+    node.wait_for_health(lambda health: all(health.healthy.get(item) for item in items))
+
+    node.run("kill $(cat /run/p_nova_compute_vmware_vcenter-b.pid)")
+    node.wait_for_health(lambda health: "pacemaker:p_nova_compute_vmware_vcenter-b" not in health.healthy)
+    old_pids = node.run("cat /run/p_nova_compute*.pid /run/p_ceilometer*.pid").split()
+    assert len(old_pids) == len(SHARED)
+    assert cluster[1].restart("nova-compute", "ceilometer-polling") == set()
+    assert node.restart("nova-compute", "ceilometer-polling") == {"nova-compute", "ceilometer-polling"}
+    node.run("crm_resource --wait")
+    health = node.wait_for_health(lambda health: all(health.healthy.get(item) for item in items))
+    new_pids = {pid for item in items for pid in health.healthy[item].split()}
+    assert len(new_pids - set(old_pids)) == len(SHARED)
+    for name in SHARED:
+        node.run(f"cibadmin --delete --xml-text '<rsc_location id=\"prefer-{name}\"/>'")
+    for name in SHARED.keys() - {POLLING}:
+        node.run(f"crm_resource --resource {name} --delete --resource-type primitive")
+    node.run("crm_resource --wait")
 
 
 def test_standby_is_unhealthy_but_the_virtual_ip_that_moves_is_not(cluster: list[Container]) -> None:

@@ -233,7 +233,7 @@ def test_pacemakers_cleanup_precedes_the_ban(shell: RootedShell) -> None:
     log = shell.root / "pacemaker.log"
     for program in ("cibadmin", "crm_resource"):
         shell.install(program, f'echo "$*" >>{log}; echo "running on: other-node"')
-    step = ("pacemaker", "heat-engine", "p_heat-engine", "", "this-node", "cleanup")
+    step = ("pacemaker", "heat-engine", "p_heat-engine", "", "this-node", "cleanup", "")
     with mock.patch("configdb_sync.fuel.nodes.services.plan_restart", return_value=step):
         assert shell.services.restart({NODE: ["heat-engine"]}) == {NODE: frozenset({"heat-engine"})}
     changes = [word for word in log.read_text().split() if word in {"--cleanup", "--create", "--delete"}]

@@ -209,16 +209,19 @@ class ServiceSupervisor:
         changed_types = {name for keys in batch.keys.values() for key in keys for name in key.option_types}
         lost_daemons = {node_id: _find_lost_daemons(items, changed_types) for node_id, items in down.items()}
         titles = {node_id: dict.fromkeys(daemons, ()) for node_id, daemons in lost_daemons.items()}
+        lost_names = {node_id: set(chain(*daemons.values())) for node_id, daemons in lost_daemons.items()}
         stopped = {}
         for node_id, files in unwrap_results(self.nodes.read_files(titles), "list the daemons").items():
             daemons = [daemon for file in files.values() for daemon in file.daemons]
             running = {name for daemon in daemons for name in (daemon.name, daemon.program)}
-            if names := set(chain(*lost_daemons[node_id].values())) - running:
-                stopped[node_id] = names
-        # A daemon may also run without reading any of these files.
+            stopped[node_id] = lost_names[node_id] - running
         for node_id, health in self.nodes.check_health(stopped).items():
             if isinstance(health, HealthSample):
+                # A daemon may also run without reading any of these files.
                 stopped[node_id] -= {get_program(item) for item in health.healthy if is_daemon(item)}
+                # A Pacemaker resource may be down although another resource runs the same program.
+                failed = filter(is_daemon, health.unhealthy.intersection(down[node_id]))
+                stopped[node_id] |= lost_names[node_id].intersection(map(get_program, failed))
         for node_id, started in self._restart(self.nodes, stopped).items():
             self.actions.append((node_id, f"started {format_names(sorted(started))}, which was down"))
 

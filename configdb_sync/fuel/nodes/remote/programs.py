@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from configdb_sync.basics.common.wording import sanitize_line
-from configdb_sync.basics.hiera.option_files import OPTION_FILES
+from configdb_sync.basics.hiera.option_files import AGENT_PROGRAMS, OPTION_FILES
 from configdb_sync.errors import NodeError
 
 _SHARED_MODULES = ("texts", "safe_files", "ini_file", "entry_point")
@@ -60,14 +60,16 @@ def build_node_layout() -> dict[str, Any]:
     """Return the service names and system paths that ``daemons.py`` uses to find daemons on a node.
 
     ``daemons.py`` recognizes most programs by their prefix: ``nova-api`` belongs to the ``nova`` service. The
-    ``services`` entry maps each service to the programs that belong to it but lack its prefix. The remaining entries
-    are the paths for finding processes, supervisors and network namespaces.
+    ``services`` entry maps each service to the programs that belong to it but lack its prefix. The ``agents`` entry
+    maps Pacemaker's resource agents to programs. The remaining entries are the paths for finding processes,
+    supervisors and network namespaces.
     """
     services: dict[str, list[str]] = {file.project: [] for file in OPTION_FILES.values()}
     for file in OPTION_FILES.values():
         services[file.project] += [name for name in file.programs if not name.startswith(f"{file.project}-")]
     return {
         "services": services,
+        "agents": AGENT_PROGRAMS,
         "proc": "/proc/",
         "systemd": "/run/systemd/system",
         "upstart": "/etc/init/",

@@ -35,13 +35,6 @@ NAME = re.compile(r"\w[\w.@:-]{0,127}\Z")
 MAX_COMMAND_BYTES = 16384
 BROKER_PORTS = "( dport = :5673 or dport = :5672 or dport = :5671 )"
 
-AGENT_PROGRAMS = {
-    "ceilometer-agent-central": "ceilometer-polling",
-    "ceilometer-agent-compute": "ceilometer-polling",
-    "neutron-ovs-agent": "neutron-openvswitch-agent",
-}
-"""Maps Fuel's resource agents to the programs that they run, where the two names differ."""
-
 Job = collections.namedtuple("Job", "name pid is_running")
 """An init service that is running, starting or stopping. ``pid`` is 0 if the service has no main process."""
 
@@ -112,7 +105,7 @@ def list_jobs(layout):
 def list_pacemaker_programs(layout):
     """Return the programs that Pacemaker may run, based on its resource IDs and resource agent names."""
     primitives = "".join(re.findall(r"<primitive [^>]*", read_text(layout["cib"])))
-    return {AGENT_PROGRAMS.get(name, name) for name in re.findall(r' (?:id|type)="(?:p_)?([^"]*)', primitives)}
+    return {layout["agents"].get(name, name) for name in re.findall(r' (?:id|type)="(?:p_)?([^"]*)', primitives)}
 
 
 def find_owner(directory):

@@ -1,5 +1,5 @@
 # Arguments: PROGRAM...
-# Print one XML document: this node's name, the cluster's status and constraints, and each program's oldest process.
+# Print one XML document: this node's name, the cluster's status and constraints, and the programs' processes.
 # Print nothing if Pacemaker has no resources configured on this node.
 grep -qs '<primitive' /var/lib/pacemaker/cib/cib.xml || exit 0
 # Try the old option first, because old versions can respond to an unknown option with their help text and exit code 0.
@@ -11,5 +11,5 @@ echo "<cluster node=\"$node\">"
 # Remove attributes and exit reasons. They contain free text from resource agents, which old versions do not escape.
 printf '%s\n' "$status" "$constraints" |
     sed '/^<?xml/d; /<attribute /d; /<operation_history /d; s/ exitreason=".*" exitcode=/ exitcode=/'
-printf '%s\n' "$processes" | awk 'NF && !seen[$2]++ { printf "<process program=\"%s\" pid=\"%s\"/>\n", $2, $1 }'
+printf '%s\n' "$processes" | awk 'NF { printf "<process program=\"%s\" pid=\"%s\"/>\n", $2, $1 }'
 echo '</cluster>'

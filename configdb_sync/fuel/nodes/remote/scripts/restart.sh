@@ -2,7 +2,8 @@
 # Restart or start programs, and print the name of each. SECONDS limits each wait for Pacemaker or Apache. The steps:
 #   init PROGRAM
 #   apache "PROGRAM..."
-#   pacemaker PROGRAM PRIMITIVE CLONE NODE CLEANUP     CLONE and CLEANUP may be empty.
+#   pacemaker PROGRAM PRIMITIVE CLONE NODE CLEANUP SHARED
+# CLONE, CLEANUP and SHARED may be empty. SHARED is set if other resources run the same program.
 set -f
 daemons_program=$1 node_layout=$2 seconds=$3
 shift 3
@@ -98,13 +99,15 @@ stop_resource() {
 }
 
 restart_with_pacemaker() {
-    program=$1 primitive=$2 clone=$3 node=$4 cleanup=$5
+    program=$1 primitive=$2 clone=$3 node=$4 cleanup=$5 shared=$6
     resource=${clone:-$primitive}
     ban=configdb-sync-restart-$resource-on-$node
     for name in $clone $primitive; do
         crm_resource --resource "$name" --meta --get-parameter target-role 2>/dev/null | grep -qix stopped && return
     done
-    old_pids=$(find_processes "$program" | head -n 1)
+    # The process of a shared program may belong to another resource, so only Pacemaker can confirm the stop.
+    old_pids=
+    [ -n "$shared" ] || old_pids=$(find_processes "$program" | head -n 1)
     # The cleanup must come first. Lifting a ban starts the resource, and a cleanup at that moment can make
     # Pacemaker drop its connection to the executor, which fails the monitors of all other resources on the node.
     # Old versions of crm_resource can hang while waiting for replies, so use a timeout and ignore the exit code.
@@ -121,7 +124,7 @@ while [ $# -gt 0 ]; do
     case $1 in
     init) restart_with_init "$2"; shift 2 ;;
     apache) reload_apache $2; shift 2 ;;
-    pacemaker) restart_with_pacemaker "$2" "$3" "$4" "$5" "$6"; shift 6 ;;
+    pacemaker) restart_with_pacemaker "$2" "$3" "$4" "$5" "$6" "$7"; shift 7 ;;
     *) exit 2 ;;
     esac
 done
