@@ -1,6 +1,7 @@
 # Astute runs three tasks on the master. docs/design/plugin.md explains their position in the graph.
 # - They are Puppet tasks, because concurrent shell tasks are unsafe (see deployment_scripts/stage.pp).
 # - `timeout` includes up to `puppet_start_timeout` seconds of waiting for other Puppet runs on the master.
+#   Astute 9.0, 9.1 and the tag 10.0.0 ignore that parameter, so a stage is shorter there (see core/sync/limits.py).
 # - `retries` is one more than Fuel's default, because another environment's task may delete the result of a successful
 #   attempt. A higher value would delay the report of a real failure, which uses up all retries.
 # - Nailgun expands {CLUSTER_ID} only in strings that contain no other braces.

@@ -25,7 +25,7 @@ from benchmarks.measurement import ChartPoint, Measurement, Summary, main, requi
 from benchmarks.processes import Usage, measure_command
 from benchmarks.simulation import run_simulator
 from benchmarks.trees import ENVIRONMENT_ID, choose_roles, format_fqdn, write_environment
-from configdb_sync.core.sync.limits import get_stage_limit
+from configdb_sync.core.sync.limits import LONG_STAGE_SECONDS
 from configdb_sync.fuel.mcollective.client import BusRpc
 from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
@@ -104,7 +104,7 @@ class Master:
     def sync(self, *options: str) -> Usage:
         """Run the command of the plugin's tasks. The added options name what a real master finds in its own files."""
         connections = ("--mco-config", self.lab.config, "--nailgun", self.nailgun_url)
-        time_limit = str(get_stage_limit(FUEL_RELEASE))
+        time_limit = str(LONG_STAGE_SECONDS)
         return self.run("sync", "--from", "mcollective", *options, *connections, "--time-limit", time_limit)
 
     def run_stage(self, stage: str, *, has_changes: bool) -> StageUsage:

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from benchmarks.measurement import Measurement
-from configdb_sync.core.sync.limits import get_stage_limit
+from configdb_sync.core.sync.limits import SHORT_STAGE_SECONDS
 
 _LAYOUT = """\
 set terminal svg size 640,360 font "sans-serif,13" background "white"
@@ -36,8 +36,7 @@ def read_series(path: Path) -> dict[str, dict[int, float]]:
 
 def build_script(series: dict[str, dict[int, float]]) -> str:
     """Return a gnuplot script that includes the data."""
-    limit = get_stage_limit("9.0")
-    curves = [f'{limit} with lines dashtype 2 linecolor "gray40" title "time limit in Fuel 9.0 and 9.1"']
+    curves = [f'{SHORT_STAGE_SECONDS} with lines dashtype 2 linecolor "gray40" title "time limit in Fuel 9.0 and 9.1"']
     curves += [f'"-" with linespoints linewidth 2 pointtype 7 pointsize 0.6 title "{name}"' for name in series]
     tables = ("".join(f"{count} {seconds}\n" for count, seconds in sorted(times.items())) for times in series.values())
     return f"{_LAYOUT}plot {', '.join(curves)}\n" + "".join(f"{table}e\n" for table in tables)

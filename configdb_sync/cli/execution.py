@@ -183,7 +183,9 @@ def sync(env: Environment, writer: ResultWriter, task: StageTask | None = None, 
         nonlocal current_job
         current_job = job
         return Watchdog(
-            job.deadline.hard_timeout, lambda: publish_report(job.stop_and_build_report()), job.save_partial_report
+            lambda: job.deadline.hard_timeout,
+            lambda: publish_report(job.stop_and_build_report()),
+            job.save_partial_report,
         )
 
     with create_progress() as listener:
@@ -199,7 +201,7 @@ def sync(env: Environment, writer: ResultWriter, task: StageTask | None = None, 
 
 
 class Watchdog:
-    """A context manager that terminates the process if the enclosed code runs for longer than ``seconds``.
+    """A context manager that terminates the process if the enclosed code runs out of time.
 
     When the time is up, a background thread takes these steps:
 
@@ -207,18 +209,21 @@ class Watchdog:
     2. It calls ``cleanup``, with a time limit in case the cleanup also hangs.
     3. It ends the process with the exit code that ``on_timeout`` returned. A sync can safely be killed at any point.
 
-    If ``seconds`` is None, the watchdog is disabled.
+    ``get_seconds`` returns the remaining time, or None to disable the watchdog. It is called again after each wait,
+    because the time limit may have been extended.
     """
 
-    def __init__(self, seconds: float | None, on_timeout: Callable[[], int], cleanup: Callable[[], None]) -> None:
-        self._seconds = seconds
+    def __init__(
+        self, get_seconds: Callable[[], float | None], on_timeout: Callable[[], int], cleanup: Callable[[], None]
+    ) -> None:
+        self._get_seconds = get_seconds
         self._on_timeout = on_timeout
         self._cleanup = cleanup
         self._finished = threading.Event()
         self._exit_lock = threading.Lock()
 
     def __enter__(self) -> Self:
-        if self._seconds is not None:
+        if self._get_seconds() is not None:
             threading.Thread(target=self._exit_on_timeout, name="watchdog", daemon=True).start()
         return self
 
@@ -229,8 +234,9 @@ class Watchdog:
 
     def _exit_on_timeout(self) -> None:
         """Wait for the ``with`` block to finish. On a timeout, run the callbacks and terminate the process."""
-        if self._finished.wait(self._seconds):
-            return
+        while seconds := self._get_seconds():
+            if self._finished.wait(seconds):
+                return
         with self._exit_lock:
             if not self._finished.is_set():
                 exit_code = 1

@@ -1,23 +1,21 @@
 """On a Fuel master, commands use the plugin's settings and show where each came from."""
 
+import json
 import shutil
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
 import yaml
+from werkzeug.wrappers import Response
 
-from configdb_sync.api import Workspace
 from configdb_sync.api.wiring import session
 from configdb_sync.api.wiring.runs import SyncJob
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.stages import Stage
-from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.errors import SettingsError
 from configdb_sync.fuel.plugin.fuel_settings import Master
 from configdb_sync.operations.doctor.master import check_plugin
 from tests.fuel.nailgun.conftest import create_small_nailgun
-from tests.support.clocks import ManualClock
 from tests.support.command_line import CommandLine
 from tests.support.nailgun import Nailgun, serve_with_login
 from tests.support.trees import create_node_trees
@@ -122,19 +120,37 @@ def test_deployment_without_an_environment_file_uses_the_plugins_defaults(
     assert result.code == ExitCode.OK, result.out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
-    ("release", "limit"), [(None, 280), (b"9.0\n", 280), (b"9.1\n", 280), (b"\xff", 280), (b"9.2\n", 1740)]
+    ("release", "tagged_role", "options", "limit"),
+    [
+        ("9.0", "controller", (), 1740),
+        ("10.0", "plugin-role", (), 280),
+        ("9.2", "controller", ("--time-limit", 100), 100),
+    ],
+    ids=["tag 9.2", "tag 10.0.0", "explicit limit"],
 )
-def test_stage_uses_the_time_that_the_release_allows(
-    master_root: Path, tmp_path: Path, release: bytes | None, limit: int
+def test_stage_limit_follows_the_features_of_nailgun(
+    cli: CommandLine,
+    master_root: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    release: str,
+    tagged_role: str,
+    options: tuple[object, ...],
+    limit: int,
 ) -> None:
-    """Astute kills a task that exceeds its release's limit, so a stage must end before that."""
-    if release is not None:
-        (master_root / "etc").mkdir()
-        (master_root / "etc/fuel_release").write_bytes(release)
-    with Workspace(tmp_path / "state", clock=ManualClock()) as workspace:
-        job = SyncJob(workspace.session, RunOptions(5, stage=Stage.MAIN))
-    assert job.deadline.remaining_seconds == limit
+    """An older Astute fails the tasks of other environments while they wait for a long stage."""
+    nailgun = create_small_nailgun()
+    nailgun.version["release"] = release
+    (master_root / "etc").mkdir()
+    (master_root / "etc/fuel_release").write_text(release)
+    roles = json.dumps([{"name": tagged_role, "meta": {"tags": [tagged_role]}}])
+    nailgun.handlers["/clusters/5/roles"] = lambda _: Response(roles, content_type="application/json")
+    deadlines = []
+    monkeypatch.setattr(SyncJob, "finish", lambda job, report, _: deadlines.append(job.deadline) or report)
+    with serve_with_login(nailgun) as url:
+        cli("sync", "--env", 5, "--from", "nailgun", "--nailgun", url, "--stage", "main", *options)
+    assert [f"limit of {limit} s" in deadline.build_error().message for deadline in deadlines] == [True]
 
 
 @pytest.mark.slow

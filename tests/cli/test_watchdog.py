@@ -1,5 +1,7 @@
 """The watchdog ends a hung process after printing the report, and leaves a process that finishes in time alone."""
 
+import threading
+
 import pytest
 
 from configdb_sync.cli.execution import CLEANUP_TIMEOUT_SECONDS, Watchdog
@@ -17,7 +19,7 @@ def on_timeout():
     reporting.set()
     {on_timeout}
 
-with execution.Watchdog(0.01, on_timeout, lambda: {cleanup}):
+with execution.Watchdog(iter([0.01, 0.01, 0]).__next__, on_timeout, lambda: {cleanup}):
     {body}
 print("finished")
 """
@@ -57,6 +59,22 @@ def test_process_exits_even_if_the_block_finishes_during_the_timeout_report() ->
     assert run_script(body="reporting.wait()") == (TIMEOUT_EXIT_CODE, "report\n")
 
 
+def test_extended_limit_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first wait ends, but the limit has grown in the meantime."""
+    remaining, has_decided, exit_codes = [0.001, 0.001], threading.Event(), list[int]()
+
+    def get_seconds() -> float:
+        if remaining:
+            return remaining.pop()
+        has_decided.set()
+        return 3600
+
+    monkeypatch.setattr("os._exit", lambda code: (exit_codes.append(code), has_decided.set()))
+    with Watchdog(get_seconds, lambda: TIMEOUT_EXIT_CODE, lambda: None):
+        has_decided.wait()
+    assert exit_codes == []
+
+
 def test_block_that_finishes_in_time_is_not_interrupted() -> None:
     calls: list[str] = []
 
@@ -64,7 +82,7 @@ def test_block_that_finishes_in_time_is_not_interrupted() -> None:
         calls.append("on_timeout")
         return TIMEOUT_EXIT_CODE
 
-    for seconds in (3600, None):
-        with Watchdog(seconds, on_timeout, lambda: calls.append("cleanup")):
+    for get_seconds in (lambda: 3600, lambda: None):
+        with Watchdog(get_seconds, on_timeout, lambda: calls.append("cleanup")):
             calls.append("body")
     assert calls == ["body", "body"]

@@ -67,6 +67,7 @@ _ROUTES = {
     r"/notifications/?": ("GET", "POST", "PUT"),
     r"/notifications/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
     r"/releases/(?P<id>\d+)/?": ("GET", "PUT", "DELETE"),
+    r"/sequences/?": ("GET", "POST"),
     r"/tasks/?": ("GET",),
     r"/tasks/(?P<id>\d+)/?": ("GET", "DELETE"),
     r"/transactions/?": ("GET",),
@@ -237,7 +238,7 @@ class Nailgun:
         """Route a request like Nailgun, including its 404, 405 and 415 responses."""
         routes = ((re.fullmatch(route, path), methods) for route, methods in _ROUTES.items())
         match, methods = next(((match, methods) for match, methods in routes if match), (None, ()))
-        if match is None or (self.is_9_0 and "/bonds/" in path):
+        if match is None or (self.is_9_0 and re.search(r"/bonds/|/sequences", path)):
             return Response("not found", 404, content_type="text/html")
         if request.method not in methods:
             return Response("None", 405, {"Allow": ", ".join(methods)}, content_type="text/html")
@@ -258,6 +259,7 @@ class Nailgun:
                 _build_response(self.bond_attributes) if node_id else self._get_default_deployment_data(request)
             ),
             "roles": lambda *_: self._list_roles(),
+            "sequences": lambda *_: self._list_sequences(),
             "plugin_links": self._handle_links,
             "notifications": self._handle_notifications,
             "nodes": lambda *_: self._list_nodes(request),
@@ -318,6 +320,11 @@ class Nailgun:
                 for name, tags in tags_by_role.items()
             ]
         )
+
+    def _list_sequences(self) -> Response:
+        """Return the sequences. Masters after Fuel 9 upload one for each release, and deploy with it."""
+        sequence = {"id": 1, "name": "deploy-changes", "graphs": [], "release_id": self.cluster.get("release_id")}
+        return _build_response([] if self.engine.release.startswith("9.") else [sequence])
 
     def _list_nodes(self, request: Request) -> Response:
         cluster_id = request.args.get("cluster_id")

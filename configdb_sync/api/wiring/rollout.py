@@ -263,10 +263,9 @@ def _open_target(
     """
     environment_id, nailgun = request.environment_id, session.connect_nailgun()
     with nailgun or nullcontext(), closing(session.open_database()) as database:
-        version = nailgun and nailgun.get_version()
-        if request.options.is_noop and version and not version.supports_run_options:
+        if request.options.is_noop and nailgun and nailgun.is_fuel_9_0():
             raise SettingsError(
-                f"Fuel {version.release} does not support `noop`, and would really run the tasks",
+                "Fuel 9.0 does not support `noop`, and would really run the tasks",
                 hint="use `dry_run` instead to see the plan",
             )
         reader_map = load_reader_map(session, environment_id)

@@ -31,7 +31,7 @@ from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.readers.model import ReaderMap
-from configdb_sync.core.sync.limits import Deadline, get_stage_limit
+from configdb_sync.core.sync.limits import LONG_STAGE_SECONDS, SHORT_STAGE_SECONDS, Deadline
 from configdb_sync.core.sync.locked_run import RunSession
 from configdb_sync.core.sync.options import Accept, ChangeHandling, RunOptions
 from configdb_sync.core.sync.read.deployment_history import DeploymentHistory
@@ -197,7 +197,7 @@ class SyncJob:
     def __init__(self, session: Session, options: RunOptions) -> None:
         time_limit = session.settings.time_limit
         if time_limit is None and options.stage:
-            time_limit = get_stage_limit(session.master.read_fuel_release())
+            time_limit = SHORT_STAGE_SECONDS
         self.deadline = Deadline(session.clock, time_limit)
         self.node_statuses: Mapping[str, str] | None = None
         """Nailgun's status of each node before the run, by node ID. None unless Nailgun has responded."""
@@ -212,6 +212,9 @@ class SyncJob:
         """Lock the environment, sync it and store the report. Errors from ``RunSession.sync`` are propagated."""
         session, settings = self._session, self._session.settings
         self.node_statuses = run.statuses
+        # Astute reports no features. In every branch, it had `puppet_start_timeout` by the time that roles got tags.
+        if settings.time_limit is None and run.node_list and run.node_list.has_role_tags:
+            self.deadline.extend(LONG_STAGE_SECONDS - SHORT_STAGE_SECONDS)
         deployment_id = None
         if self._stage_name:
             with self.optional_steps.guard(Step.HISTORY):

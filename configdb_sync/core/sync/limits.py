@@ -1,7 +1,6 @@
 """Stop a sync if it runs out of time, loses its lock, or cannot reach the server."""
 
 import math
-import re
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -9,20 +8,17 @@ from contextlib import contextmanager
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.errors import AccessError, ConfigDBSyncError, OutOfTimeError, StateError, UnavailableError
 
-_RELEASES_WITH_TASK_TIMEOUT = re.compile(r"(9\.2|1\d\.\d+)(\.\d+)?")
+SHORT_STAGE_SECONDS = 280.0
+"""The default time limit of a stage until Nailgun's replies show that other tasks can wait longer.
+
+A running stage occupies Puppet on the master, so the tasks of other environments must wait. An Astute that ignores
+``puppet_start_timeout`` fails a waiting task after a few minutes.
+"""
+LONG_STAGE_SECONDS = 1740.0
+"""The default time limit of a stage otherwise. It is just below the timeout in the stage's Puppet manifest."""
+
 _RESERVE_SECONDS = 5.0
 _SAFETY_FACTOR = 1.5
-
-
-def get_stage_limit(fuel_release: str | None) -> float:
-    """Return the default time limit of a stage, in seconds, for a Fuel release such as ``9.2``.
-
-    From Fuel 9.2 on, the limit is 1740 seconds, just below the 1800-second timeout in the stage's Puppet manifest.
-
-    For older or unknown releases, it is 280 seconds. A running stage occupies Puppet on the master, so the tasks of
-    other environments must wait. Before Fuel 9.2, a waiting task fails after a few minutes.
-    """
-    return 1740.0 if _RELEASES_WITH_TASK_TIMEOUT.fullmatch(fuel_release or "") else 280.0
 
 
 class Deadline:
@@ -44,6 +40,12 @@ class Deadline:
         self._guards = guards
         self._longest_step_seconds: dict[str, float] = {}
         self._lock = threading.Lock()
+
+    def extend(self, seconds: float) -> None:
+        """Add time to the limit. Deadlines that ``with_guard`` has already returned are not affected."""
+        if self._limit is not None:
+            self._limit += seconds
+            self._expires_at += seconds
 
     def with_guard(self, guard: Callable[[], None]) -> Deadline:
         """Return a deadline with the same expiry time and an additional guard."""

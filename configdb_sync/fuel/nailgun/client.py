@@ -57,6 +57,28 @@ class NailgunClient(NailgunConnection):
     def _custom_data_by_env(self) -> dict[int, DeploymentData]:
         return {}
 
+    @cached_property
+    def _sequences(self) -> tuple[model.GraphSequence, ...] | None:
+        return self.get("/api/sequences", model.parse_sequences)
+
+    def is_fuel_9_0(self) -> bool:
+        """Return whether Nailgun lacks the features that Fuel 9.1 added, whichever release it reports.
+
+        - Simulating tasks with ``noop_run``. Fuel 9.0 ignores this parameter and really runs the tasks.
+        - Forcing all tasks to run on given nodes. In Fuel 9.0, the request must list every task by name.
+        - Separating the deployment data that all nodes share.
+
+        The sequences resource appeared in the same release, and is safe to ask for.
+        """
+        return self._sequences is None
+
+    def has_deployment_sequence(self, cluster: Cluster) -> bool:
+        """Return whether "Deploy Changes" runs a sequence of graphs, which never clears ``Cluster.changes``."""
+        return any(
+            sequence.name == "deploy-changes" and sequence.release_id == cluster.release_id
+            for sequence in self._sequences or ()
+        )
+
     def get_cluster(self, env: int) -> Cluster:
         """Return an environment. Raises ``EnvironmentMismatchError`` if it does not exist."""
         path = f"/api/clusters/{env}"
@@ -105,7 +127,7 @@ class NailgunClient(NailgunConnection):
     def get_role_tags(self, env: int) -> Mapping[str, tuple[str, ...]]:
         """Return a mapping from each role in an environment to its tags.
 
-        The result is empty in Fuel 9.0, which does not have tags.
+        Fuel's own roles have no tags before Fuel 9.2.
         """
         return self.get(f"/api/clusters/{env}/roles", model.parse_role_tags) or {}
 
@@ -158,7 +180,7 @@ class NailgunClient(NailgunConnection):
 
         The result omits the master, as well as any node that has no deployment data.
         """
-        # With split=1, Fuel 9.2 and later send the data shared by all nodes only once.
+        # With split=1, Fuel 9.1 and later send the data shared by all nodes only once.
         resource = f"orchestrator/deployment/defaults?split=1&nodes={','.join(node_ids)}"
         defaults = self.get_cluster_resource(env, resource, model.parse_deployment_data)
         data_by_node = defaults.apply_custom_data(self.get_custom_data(env)).merge_per_node()
@@ -305,15 +327,12 @@ class NailgunClient(NailgunConnection):
             or not all(model.UID_PATTERN.fullmatch(node_id) for node_id in nodes)
         ):
             raise ValueError("run_tasks needs at least one task and one node, and node IDs must be numbers")
-        version = self.get_version()
-        if noop and not version.supports_run_options:
+        if noop and self.is_fuel_9_0():
             raise RunRefusedError(
-                f"Fuel {version.release} is not known to support noop runs, and might apply the tasks instead of"
-                " simulating them",
-                hint="`noop` requires Fuel 9.1 to 11",
+                "Fuel 9.0 does not support `noop`, and would really run the tasks", hint="use Fuel 9.1 or later"
             )
         query = f"nodes={','.join(sorted(set(nodes), key=int))}&force=1" + ("&noop_run=1" if noop else "")
-        if tasks is None and not version.supports_run_options:
+        if tasks is None and self.is_fuel_9_0():
             tasks = [task.id for task in self.get_deployment_tasks(env)]
         # In Fuel 9.1 and later, use "deploy" to run all tasks. An explicit task list would miss the tasks of old-style
         # plugins, because Nailgun does not list them.

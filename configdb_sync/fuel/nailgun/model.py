@@ -37,11 +37,14 @@ Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
 Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
 UID_PATTERN = re.compile(r"[1-9][0-9]{0,17}")
 _PathSegment = Annotated[str, msgspec.Meta(pattern=r"\A\w[\w.+-]{0,254}\Z")]
-_RELEASES_AFTER_9_0 = re.compile(r"(9\.[12]|1[01]\.\d+)(\.\d+)?")
 
 
 class NailgunVersion(msgspec.Struct, frozen=True):
-    """The Fuel release, such as ``9.0``, and whether the API requires a token."""
+    """The Fuel release, such as ``9.0``, and whether the API requires a token.
+
+    The release does not tell the features. A master that was built from the tag 9.1 or 9.2 reports 9.0, and the tag
+    10.0.0 is older than 9.2.
+    """
 
     release: Name
     auth_required: bool = True
@@ -49,23 +52,12 @@ class NailgunVersion(msgspec.Struct, frozen=True):
     def __post_init__(self) -> None:
         check_printable(release=self.release)
 
-    @property
-    def supports_run_options(self) -> bool:
-        """Whether this release is known to support two features that Fuel 9.0 lacks.
 
-        - Simulating tasks with ``noop_run``. Fuel 9.0.1, which reports its version as ``9.0``, ignores this parameter
-          and really runs the tasks.
-        - Forcing all tasks to run on given nodes. In Fuel 9.0, the request must list every task by name.
-        """
-        return _RELEASES_AFTER_9_0.fullmatch(self.release) is not None
+class GraphSequence(msgspec.Struct, frozen=True):
+    """A named list of a release's deployment graphs."""
 
-    @property
-    def clears_changes(self) -> bool:
-        """Whether a deployment clears the environment's ``changes`` field, which lists undeployed changes.
-
-        Fuel 10 and 11 never clear the field, so it is unreliable in those releases.
-        """
-        return self.release.startswith("9.")
+    name: str
+    release_id: int
 
 
 @dataclass(frozen=True)
@@ -255,6 +247,11 @@ class _NodeDeploymentBody(msgspec.Struct):
 def parse_version(body: Json) -> NailgunVersion:
     """Parse the response to ``GET /api/version``."""
     return convert_body(body, NailgunVersion, "the version")
+
+
+def parse_sequences(body: Json) -> tuple[GraphSequence, ...]:
+    """Parse the response to ``GET /api/sequences``."""
+    return convert_body(body, tuple[GraphSequence, ...], "the sequence list")
 
 
 def parse_cluster(body: Json) -> Cluster:

@@ -100,6 +100,11 @@ class NailgunNodeList:
         return {node.uid: node.status for node in self.nodes}
 
     @property
+    def has_role_tags(self) -> bool:
+        """Whether Nailgun supports tags. A plugin's role proves nothing, because older releases repeat its fields."""
+        return "controller" in self.tags_by_role
+
+    @property
     def has_running_deployment(self) -> bool:
         """Whether any online node is being deployed.
 

@@ -30,10 +30,11 @@ class UndeployedChangeFinder:
         """
         nodes = self._client.list_nodes(env)
         ready_ids = {node.uid for node in nodes if node.online and node.status == READY}
-        if self._client.get_version().clears_changes:
-            changes = list(self._client.get_cluster(env).changes)
-        else:
+        cluster = self._client.get_cluster(env)
+        if self._client.has_deployment_sequence(cluster):
             changes = [UndeployedChange("attributes")] if self._has_undeployed_attributes(env, ready_ids) else []
+        else:
+            changes = list(cluster.changes)
         for node in nodes:
             flags = {"addition": node.pending_addition, "deletion": node.pending_deletion, "roles": node.pending_roles}
             changes += [UndeployedChange(name, node.id) for name, is_pending in flags.items() if is_pending]
@@ -69,7 +70,7 @@ class UndeployedChangeFinder:
         Node-specific data does not need to be compared, because Nailgun records it per node and every rollout uploads
         it. Fuel 9.0 has only node-specific data.
         """
-        if not node_ids or self._client.get_version().release == "9.0":
+        if not node_ids or self._client.is_fuel_9_0():
             return
         resource = f"orchestrator/deployment/defaults?split=1&nodes={min(node_ids)}"
         defaults = self._client.get_cluster_resource(env, resource, model.parse_deployment_data)

@@ -141,13 +141,6 @@ class Master:
         except SettingsError, ValueError:
             return {}
 
-    def read_fuel_release(self) -> str | None:
-        """Return the master's Fuel release, such as ``9.2``, from the file that Nailgun uses, or None if unknown."""
-        try:
-            return (self.root / "etc/fuel_release").read_text(encoding="ascii").strip()
-        except OSError, UnicodeError:
-            return None
-
     def list_release_modules(self) -> dict[str, Path]:
         """Return a mapping from each installed release, such as ``mitaka-9.0``, to its Puppet modules directory."""
         return {path.parent.name: path for path in (self.root / "etc/puppet").glob("*[0-9]*/modules")}

@@ -31,9 +31,9 @@ from configdb_sync.cli import execution
 
 class ManualWatchdog(execution.Watchdog):
     def _exit_on_timeout(self):
-        sys.stderr.write(f"the watchdog waits {self._seconds} s\\n")
+        sys.stderr.write(f"the watchdog waits {self._get_seconds()} s\\n")
         sys.stdin.read()
-        self._seconds = 0
+        self._get_seconds = lambda: 0
         super()._exit_on_timeout()
 
 execution.Watchdog = ManualWatchdog

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
-from configdb_sync.core.sync.limits import CircuitBreaker, Deadline, get_stage_limit
+from configdb_sync.core.sync.limits import LONG_STAGE_SECONDS, CircuitBreaker, Deadline
 from configdb_sync.errors import BusyError, NodeError, OutOfTimeError, StateError
 from tests.support.clocks import ManualClock
 
@@ -81,11 +81,10 @@ def test_guard_is_called_before_each_step(clock: ManualClock) -> None:
         raise AssertionError
 
 
-@pytest.mark.parametrize("release", ["9.2", "10.0", "11.0", "11.0.1"])
-def test_stage_limit_is_just_below_the_timeout_of_its_task(release: str) -> None:
+def test_stage_limit_is_just_below_the_timeout_of_its_task() -> None:
     manifest = (PACKAGE_DIRECTORY.parent / "deployment_scripts/stage.pp").read_text()
     [timeout] = map(int, re.findall(r"timeout +=> (\d+)", manifest))
-    assert 0.9 * timeout < get_stage_limit(release) < timeout
+    assert 0.9 * timeout < LONG_STAGE_SECONDS < timeout
 
 
 def test_database_error_stops_the_run_at_once() -> None:

@@ -17,7 +17,7 @@ from configdb_sync.errors import (
 from configdb_sync.fuel.nailgun import model, transactions
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.connect import connect
-from configdb_sync.fuel.nailgun.model import NailgunVersion, UndeployedChange
+from configdb_sync.fuel.nailgun.model import UndeployedChange
 from configdb_sync.fuel.nailgun.transactions import Transaction
 from configdb_sync.fuel.nailgun.undeployed_changes import UndeployedChangeFinder
 from tests.fuel.nailgun.conftest import ClientFactory
@@ -64,15 +64,18 @@ def get_statuses(client: NailgunClient, transaction: Transaction, *tasks: str) -
     return {(run.node, run.task): run.status for run in runs}
 
 
-@pytest.mark.parametrize(
-    ("version", "is_supported"),
-    [
-        *((version, True) for version in ("9.1", "9.2", "10.0", "11.0")),
-        *((version, False) for version in ("9.0", "9.0.1", "8.0", "9.10", "12.0", "9", "master", "9.2-custom")),
-    ],
-)
-def test_only_known_releases_support_noop_and_a_forced_graph(version: str, is_supported: bool) -> None:
-    assert NailgunVersion(version).supports_run_options == is_supported
+@pytest.mark.parametrize("number", ["9.0", "9.2", "12.0"])
+@pytest.mark.parametrize("release", ["9.0.1", "9.2"])
+def test_noop_depends_on_the_api_and_not_on_the_release_number(
+    server: Nailgun, client: NailgunClient, release: str, number: str
+) -> None:
+    server.version["release"] = number
+    if release == "9.0.1":
+        with pytest.raises(RunRefusedError, match="noop"):
+            client.run_tasks(ENV, ["2"], None, noop=True)
+        assert server.engine.starts == []
+    else:
+        assert follow(client, client.run_tasks(ENV, ["2"], None, noop=True)).is_dry_run
 
 
 @ALL_RELEASES
@@ -320,6 +323,30 @@ def test_edited_common_data_is_listed_until_every_node_has_received_it(
     assert finder.list_changes(ENV) == renamed
     follow(client, client.run_tasks(ENV, ["3"], ["upload_configuration"]))
     assert finder.list_changes(ENV) == ()
+
+
+def test_common_data_is_compared_on_a_master_that_reports_9_0(server: Nailgun, finder: UndeployedChangeFinder) -> None:
+    server.version["release"] = "9.0"
+    deploy_common_data(server)["nodes"].clear()
+    assert finder.list_changes(ENV) == (UndeployedChange("deployment data (network_metadata)"),)
+
+
+@pytest.mark.parametrize(
+    ("number", "name", "release_id", "is_listed"),
+    [
+        ("10.0", "experimental-deploy-changes", 2, True),
+        ("11.0", "deploy-changes", 3, True),
+        ("9.2", "deploy-changes", 2, False),
+    ],
+)
+def test_list_of_changes_is_trusted_unless_a_sequence_deploys_the_environment(
+    server: Nailgun, finder: UndeployedChangeFinder, number: str, name: str, release_id: int, is_listed: bool
+) -> None:
+    server.version["release"] = number
+    body = json.dumps([{"name": name, "release_id": release_id}])
+    server.handlers["/sequences"] = lambda _: Response(body, content_type="application/json")
+    server.cluster["changes"] = [{"name": "disks", "node_id": 2}]
+    assert finder.list_changes(ENV) == ((UndeployedChange("disks", 2),) if is_listed else ())
 
 
 @pytest.mark.parametrize("condition", [{"online": False}, {"status": "error"}])

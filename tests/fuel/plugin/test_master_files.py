@@ -11,7 +11,7 @@ import yaml
 
 import configdb_sync
 from configdb_sync.basics.settings.loader import PARSERS, read_settings
-from configdb_sync.core.sync.limits import get_stage_limit
+from configdb_sync.core.sync.limits import LONG_STAGE_SECONDS
 from configdb_sync.fuel.plugin.fuel_settings import Master, build_layer
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -144,8 +144,8 @@ def test_master_task_runs_the_launcher_with_its_stage_and_environment(task: dict
     assert parameters["puppet_modules"] == f"{parameters['cwd']}/stage/{stage}/{{CLUSTER_ID}}"
     # A shell task could run another environment's script, and would give up waiting for Puppet after ten seconds.
     assert (task["type"], task["version"], task["role"]) == ("puppet", "2.1.0", ["master"])
-    assert parameters["puppet_start_timeout"] >= get_stage_limit("9.2")
-    assert parameters["timeout"] >= parameters["puppet_start_timeout"] + get_stage_limit("9.2")
+    assert parameters["puppet_start_timeout"] >= LONG_STAGE_SECONDS
+    assert parameters["timeout"] >= parameters["puppet_start_timeout"] + LONG_STAGE_SECONDS
 
 
 def test_every_stage_has_one_spare_retry() -> None:
