@@ -322,7 +322,7 @@ class Nailgun:
         )
 
     def _list_sequences(self) -> Response:
-        """Return the sequences. Masters after Fuel 9 upload one for each release, and deploy with it."""
+        """Return the sequences. Fuel 11 and some builds of Fuel 10 deploy with one for each release."""
         sequence = {"id": 1, "name": "deploy-changes", "graphs": [], "release_id": self.cluster.get("release_id")}
         return _build_response([] if self.engine.release.startswith("9.") else [sequence])
 

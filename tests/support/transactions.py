@@ -552,7 +552,7 @@ class TransactionEngine:
             self._end(transaction, "error", message)
             return
         if transaction.is_legacy:
-            if self.release.startswith("9."):  # Later masters deploy with a graph sequence, which leaves the list.
+            if self.release.startswith("9."):  # Later masters may use a graph sequence, which leaves the list.
                 self.cluster["changes"] = []
             for node in transaction.nodes:
                 node |= {"pending_addition": False, "pending_roles": []}

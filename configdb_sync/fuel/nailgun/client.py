@@ -9,6 +9,7 @@ Any method may raise ``NailgunUnavailableError``, ``NailgunResponseError``, an e
 
 import dataclasses
 import json
+import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cached_property
 from itertools import batched
@@ -46,8 +47,8 @@ _HISTORY_BATCH_SIZE = 50
 
 A response is limited to 64 MiB. Each node adds about 200 rows, and every row includes a full task definition.
 """
-_MAX_TASK_FILTER_LENGTH = 3000
-"""The maximum length of the task filter in a URL. The master's web server rejects request lines over 8 KiB."""
+_TASK_FILTER = re.compile(r"[\w.,-]{1,3000}", re.ASCII)
+"""A task filter that is safe in a URL. The master's web server rejects request lines over 8 KiB."""
 
 
 class NailgunClient(NailgunConnection):
@@ -278,7 +279,9 @@ class NailgunClient(NailgunConnection):
         if owner is None:
             return ()
         query = {"include_summary": "1"} if include_summary else {}
-        if tasks and len(task_filter := ",".join(sorted(tasks))) <= _MAX_TASK_FILTER_LENGTH:
+        task_filter = ",".join(sorted(tasks or ()))
+        # Nailgun splits the filter at commas, so it would not find a task whose ID has one.
+        if _TASK_FILTER.fullmatch(task_filter) and not any("," in task for task in tasks or ()):
             query["tasks_names"] = task_filter
         node_ids, runs = sorted(set(nodes)), list[TaskRun]()
         for batch in batched(node_ids, _HISTORY_BATCH_SIZE, strict=False):

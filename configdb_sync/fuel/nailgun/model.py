@@ -2,6 +2,9 @@
 
 Responses are untrusted. The parsers raise ``ValueError`` with a message that names the field but never its value.
 Unknown fields are ignored, because they vary between Fuel releases.
+
+``Name`` and ``check_printable`` are only for Nailgun's own keywords, such as statuses. Text that operators or plugins
+choose may be any string, so escape it for display.
 """
 
 import json
@@ -36,7 +39,7 @@ Nailgun does not record edits to this data in the environment's ``changes`` fiel
 Id = Annotated[int, msgspec.Meta(gt=0, lt=10**18)]
 Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
 UID_PATTERN = re.compile(r"[1-9][0-9]{0,17}")
-_PathSegment = Annotated[str, msgspec.Meta(pattern=r"\A\w[\w.+-]{0,254}\Z")]
+_PathSegment = Annotated[str, msgspec.Meta(pattern=r"\A(?!\.\.?\Z)[^/\x00-\x1f]{1,255}\Z")]
 
 
 class NailgunVersion(msgspec.Struct, frozen=True):
@@ -46,11 +49,8 @@ class NailgunVersion(msgspec.Struct, frozen=True):
     10.0.0 is older than 9.2.
     """
 
-    release: Name
+    release: str
     auth_required: bool = True
-
-    def __post_init__(self) -> None:
-        check_printable(release=self.release)
 
 
 class GraphSequence(msgspec.Struct, frozen=True):
@@ -105,7 +105,7 @@ class NailgunNode:
     """A node of an environment."""
 
     id: Id
-    fqdn: Name | None
+    fqdn: str | None
     status: Name
     online: bool
     pending_deletion: bool
@@ -116,7 +116,7 @@ class NailgunNode:
     error_type: str | None = None
 
     def __post_init__(self) -> None:
-        check_printable(status=self.status, fqdn=self.fqdn or "")
+        check_printable(status=self.status)
 
     @property
     def uid(self) -> str:
@@ -203,7 +203,7 @@ class _NodeAssignment(msgspec.Struct):
 
 
 class _RoleMetadata(msgspec.Struct):
-    tags: tuple[str, ...] | None = None
+    tags: Json = None
 
 
 class _RoleBody(msgspec.Struct):
@@ -320,7 +320,15 @@ def parse_nodes(body: Json, env: int) -> tuple[NailgunNode, ...]:
 
 def parse_role_tags(body: Json) -> dict[str, tuple[str, ...]]:
     """Parse the response to ``GET /api/clusters/ID/roles`` into tags by role, omitting roles without tags."""
-    return {role.name: role.meta.tags for role in convert_body(body, list[_RoleBody], "the roles") if role.meta.tags}
+    roles = convert_body(body, list[_RoleBody], "the roles")
+    return {role.name: tags for role in roles if (tags := parse_names(role.meta.tags))}
+
+
+def parse_names(value: Json) -> tuple[str, ...] | None:
+    """Return the names in a string or a list, or None for any other value. Nailgun does not validate plugins' lists."""
+    if isinstance(value, list):
+        return tuple(name for name in value if isinstance(name, str))
+    return (value,) if isinstance(value, str) else None
 
 
 def parse_node_ids(body: Json, env: int) -> set[str]:

@@ -15,6 +15,8 @@ from enum import StrEnum
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import Json
+from configdb_sync.basics.common.wording import sanitize_line
+from configdb_sync.fuel.nailgun import model
 from configdb_sync.fuel.nailgun.model import MASTER_UID, UID_PATTERN, Id, Name, check_printable, convert_body
 
 PARENT_NAME = "deploy"
@@ -181,18 +183,15 @@ def was_stopped(transaction_id: int, transactions: Iterable[Transaction]) -> boo
     return any(other.name == "stop_deployment" for other in before_next)
 
 
-_Selector = str | tuple[str, ...] | None
-
-
 class _TaskBody(msgspec.Struct):
-    id: Name
+    id: str
     type: Name
     # Task files use "role". Nailgun returns both "role" and "roles".
-    role: _Selector = None
-    roles: _Selector = None
-    groups: _Selector = None
-    tags: _Selector = None
-    tasks: _Selector = None
+    role: Json = None
+    roles: Json = None
+    groups: Json = None
+    tags: Json = None
+    tasks: Json = None
     condition: Json = None
     version: Json = None
     requires: Json = None
@@ -202,7 +201,7 @@ class _TaskBody(msgspec.Struct):
     parameters: dict[str, Json] | None = None
 
     def __post_init__(self) -> None:
-        check_printable(id=self.id, type=self.type)
+        check_printable(type=self.type)
 
 
 class _TransactionBody(msgspec.Struct):
@@ -220,7 +219,7 @@ class _TransactionBody(msgspec.Struct):
 
 
 class _RunBody(msgspec.Struct):
-    task_name: Name
+    task_name: str
     node_id: str | None
     status: Name
     summary: Json = None
@@ -228,7 +227,7 @@ class _RunBody(msgspec.Struct):
     time_end: datetime | None = None
 
     def __post_init__(self) -> None:
-        check_printable(task_name=self.task_name, status=self.status)
+        check_printable(status=self.status)
 
 
 class _ResourceCounts(msgspec.Struct):
@@ -247,10 +246,10 @@ def parse_deployment_tasks(body: Json) -> tuple[TaskDefinition, ...]:
         TaskDefinition(
             id=task.id,
             type=task.type,
-            roles=_to_names(task.role if task.roles is None else task.roles),
-            groups=_to_names(task.groups),
-            tags=_to_names(task.tags),
-            tasks=_to_names(task.tasks) or (),
+            roles=model.parse_names(task.role if task.roles is None else task.roles),
+            groups=model.parse_names(task.groups),
+            tags=model.parse_names(task.tags),
+            tasks=model.parse_names(task.tasks) or (),
             condition=_get_expression(task.condition),
             predecessors=tuple(filter(None, _iter_related_names(task.requires, task.cross_depends))),
             successors=tuple(filter(None, _iter_related_names(task.required_for, task.cross_depended_by))),
@@ -259,10 +258,6 @@ def parse_deployment_tasks(body: Json) -> tuple[TaskDefinition, ...]:
         )
         for task in convert_body(body, list[_TaskBody], "the task list")
     )
-
-
-def _to_names(selector: _Selector) -> tuple[str, ...] | None:
-    return (selector,) if isinstance(selector, str) else selector
 
 
 def _iter_related_names(*relation_lists: Json) -> Iterator[str | None]:
@@ -294,7 +289,7 @@ def parse_transaction(body: Json) -> Transaction:
         name=transaction.name,
         status=transaction.status,
         is_dry_run=bool(transaction.dry_run) or transaction.name == _DRY_RUN_NAME,
-        message="".join(character if character.isprintable() else "?" for character in message),
+        message=sanitize_line(message),
         started_at=_convert_time(transaction.time_start),
         ended_at=_convert_time(transaction.time_end),
     )

@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from configdb_sync.basics.common.private_files import is_disk_full
 from configdb_sync.basics.common.staging import list_abandoned_directories
 from configdb_sync.basics.common.urls import get_host
-from configdb_sync.basics.common.wording import format_names
+from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.settings.loader import Settings
 from configdb_sync.basics.settings.state_directory import StateDirectory
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -101,7 +101,7 @@ def check_nailgun(client: NailgunClient, environment_id: int | None) -> str:
     """Return a message with the Fuel version and, if an environment is given, its node count."""
     version = client.get_version()
     auth_note = "" if version.auth_required else " (without authentication)"
-    description = f"Fuel {version.release} at {client.url}{auth_note}"
+    description = f"Fuel {sanitize_line(version.release)} at {client.url}{auth_note}"
     if environment_id is None:
         return description
     nodes = client.list_nodes(environment_id)

@@ -22,6 +22,7 @@ from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.model import PluginLink, parse_cluster, parse_nodes
 from configdb_sync.infrastructure.http.tokens import RenewableToken
 from configdb_sync.infrastructure.http.transport import TransferLimits
+from configdb_sync.operations.doctor.master import check_nailgun
 from configdb_sync.operations.findings.notifications import format_heading
 from tests.support.nailgun import Nailgun, serve_nailgun, serve_redirects
 from tests.support.tokens import FixedToken
@@ -240,8 +241,6 @@ def _respond_with_node(**changes: Any) -> Callable[[Any], Response]:
         _respond_with_node(cluster=6),
         _respond_with_node(cluster=None),
         _respond_with_node(fqdn=["x"]),
-        _respond_with_node(fqdn="a\nb"),
-        _respond_with_node(fqdn="x" * 300),
         _respond_with_node(status=None),
         _respond_with_node(online="yes"),
         _respond_with_node(pending_deletion=0),
@@ -261,7 +260,7 @@ def test_malformed_node_list_error_names_the_url_but_not_the_content(
     assert get_exit_code(caught.value) is ExitCode.NODES
 
 
-@pytest.mark.parametrize("field", ["id", "cluster", "online", "roles", "status", "fqdn"])
+@pytest.mark.parametrize("field", ["id", "cluster", "online", "roles", "status"])
 def test_validation_error_does_not_leak_the_value(field: str) -> None:
     with pytest.raises(ValueError, match=field) as caught:
         parse_nodes([{**VALID_NODE, field: "CANARY\n"}], 5)
@@ -389,3 +388,17 @@ def test_url_may_include_the_api_path(small_nailgun: Nailgun, create_client: Cli
 def test_any_name_of_an_environment_is_accepted_and_escaped(name: str) -> None:
     cluster = parse_cluster({"id": 5, "name": name, "status": "operational"})
     assert (cluster.name, format_heading(5, cluster.name).isprintable()) == (name, True)
+
+
+@pytest.mark.parametrize(
+    "text", ["no\xa0break", "line\n", "\x1b[2J", "x" * 300], ids=["space", "line", "escape", "long"]
+)
+def test_any_free_text_is_accepted(small_nailgun: Nailgun, create_client: ClientFactory, text: str) -> None:
+    small_nailgun.version["release"] = text
+    small_nailgun.nodes[0] |= {"fqdn": text, "name": text, "roles": [text]}
+    small_nailgun.links.append({"id": 1, "title": text, "url": text, "description": text})
+    client = create_client(small_nailgun.url)
+    node = client.list_nodes(5)[0]
+    assert (node.fqdn, node.name, node.roles) == (text, text, (text,))
+    assert client.list_links(5) == (PluginLink(text, text, text, 1),)
+    assert check_nailgun(client, None).isprintable()

@@ -118,7 +118,7 @@ def test_client_reads_a_recorded_noop_report(server: Nailgun, create_client: Cli
     transaction = client.run_tasks(1, ["2"], [TASK], noop=True)
     (run,) = client.get_task_runs(transaction, ["2"], include_summary=True)
 
-    assert f"PUT {server.requests[2][0]}" in load_recording("9.2", "noop")
+    assert f"PUT {server.requests[3][0]}" in load_recording("9.2", "noop")
     assert transaction == Transaction(36, 1, "deploy", "running", is_dry_run=True, started_at=1798165985.549002)
     assert run == TaskRun("2", TASK, "ready", run.summary)
     assert run.summary is not None

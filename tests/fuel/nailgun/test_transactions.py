@@ -211,7 +211,7 @@ def test_only_a_client_error_proves_that_nothing_started(
 def test_transaction_may_have_failed_before_the_response(server: Nailgun, client: NailgunClient) -> None:
     server.engine.serialization_error = "Invalid\n\x1b[2Jexpression"
     transaction = client.run_tasks(ENV, ["2"], [TASK])
-    assert (transaction.status, transaction.message) == ("error", "Invalid ?[2Jexpression")
+    assert (transaction.status, transaction.message) == ("error", "Invalid \\u001b[2Jexpression")
     assert "expression" not in repr(transaction)
 
 
@@ -413,6 +413,24 @@ def test_recorded_release_and_tasks_are_parsed(create_client: ClientFactory, rel
     assert tasks["globals"].parameters["puppet_manifest"].endswith("/globals.pp")
 
 
+@pytest.mark.parametrize("task", ["no\xa0break", "\x1b[2J", "one,two", " padded", "設定" * 120], ids=range(5))
+def test_task_with_any_id_is_run_and_found(server: Nailgun, client: NailgunClient, task: str) -> None:
+    server.engine.add_task(task, ["compute"])
+    assert task in {definition.id for definition in client.get_deployment_tasks(ENV)}
+    transaction = follow(client, client.run_tasks(ENV, ["2"], [task]))
+    assert get_statuses(client, transaction, task) == {("2", task): "ready"}
+
+
+@pytest.mark.parametrize(("tags", "names"), [("a", ("a",)), (["a", 3, None], ("a",)), ({"yaql_exp": "$"}, None)])
+def test_tags_that_nailgun_does_not_validate_are_no_error(tags: Any, names: tuple[str, ...] | None) -> None:
+    (task,) = transactions.parse_deployment_tasks([{"id": "a", "type": "puppet", "tags": tags}])
+    assert (task.tags, model.parse_role_tags([{"name": "b", "meta": {"tags": tags}}]).get("b")) == (names, names)
+
+
+def test_version_of_a_custom_release_is_accepted() -> None:
+    assert model.parse_release_version({"version": "mitaka-9.0 (ours)"}) == "mitaka-9.0 (ours)"
+
+
 @pytest.mark.parametrize("version", ["../../etc", "..", "a/b", "", "9.0\n"])
 def test_release_version_cannot_leave_its_directory(version: str) -> None:
     with pytest.raises(ValueError, match="version"):
@@ -420,7 +438,7 @@ def test_release_version_cannot_leave_its_directory(version: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "change", [{"status": "ready\x1b"}, {"status": ["CANARY"]}, {"node_id": ["CANARY"]}, {"task_name": "CANARY\n"}]
+    "change", [{"status": "ready\x1b"}, {"status": ["CANARY"]}, {"node_id": ["CANARY"]}, {"task_name": ["CANARY"]}]
 )
 def test_invalid_history_is_an_error_that_quotes_nothing(
     server: Nailgun, client: NailgunClient, change: dict[str, Any]
