@@ -16,18 +16,20 @@ from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, Ke
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.recount import count_keys
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
-from configdb_sync.errors import ConfigDBError, ConfigDBSyncError
+from configdb_sync.errors import ConfigDBError, ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.session import NO_RETRIES
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
-from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
-from configdb_sync.infrastructure.store.sync_states import read_unchecked_ids
-from configdb_sync.operations.findings.model import ROLLOUT_KINDS, describe_skipped_nodes
+from configdb_sync.operations.findings.model import ROLLOUT_KINDS
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.operations.status.export import StatusExport, build_export
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import read_decision
+from configdb_sync.operations.status.reader import StatusReader
+from configdb_sync.operations.status.render.single_file import render_single_file
+from configdb_sync.operations.status.views.environments import NO_LIMIT
+from configdb_sync.tenants.parameters import PageLimits
 from configdb_sync.tenants.status import StatusUpdate
 lazy from configdb_sync.api.wiring.rollout_history import forget_erased_nodes
 
@@ -64,19 +66,24 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
             check_plugin(session, synced_id)
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         service_api = ServiceApi(session, lambda: client)
-        export = build_export(registry, history, service_api, environment_id, with_html=with_html)
+        limits = PageLimits(max_page_size=NO_LIMIT)
+        reader = StatusReader(registry, history, service_api, limits=limits, always_wait=True)
+        export = build_export(reader, environment_id, deployments)
+        if environment_id is not None and not export.environments:
+            raise SettingsError(
+                f"environment {environment_id} has no status",
+                hint="; ".join(obstacle.description for obstacle in export.obstacles)
+                or "the environment was never synced, or its records were deleted;"
+                " run `configdb-sync status` to list the other environments",
+            )
+        if with_html:
+            export = replace(export, html=render_single_file(reader, export, session.clock.now()))
         if not export.environments:
             deleted_ids = FindingStore(registry.database, session.clock).list_deleted().keys()
             with suppress(ConfigDBError):  # The status must be available without ConfigDB.
                 stored_ids = client.list_fuel_environment_ids()
                 return replace(export, unlisted_ids=tuple(sorted(stored_ids - deleted_ids)))
-        return replace(
-            export,
-            deployments=deployments,
-            progress={key: counts for key, counts in progress.items() if counts},
-            findings=FindingStore(registry.database, session.clock).list_open(environment_id),
-            skipped_nodes={key: _describe_skipped_nodes(registry.database, key) for key in deployments},
-        )
+        return replace(export, progress={key: counts for key, counts in progress.items() if counts})
 
 
 def decide_statuses(session: Session, history: StatusHistory, environment_id: int) -> Mapping[str, StatusUpdate]:
@@ -95,11 +102,6 @@ def _forget_erased_rollouts(session: Session, database: Database, environment_id
     has_history = any(finding.kind in ROLLOUT_KINDS for finding in open_findings)
     if has_history and ErasedNodeStore(database, environment_id).load():
         forget_erased_nodes(session, database, environment_id)
-
-
-def _describe_skipped_nodes(database: Database, environment_id: int) -> str:
-    unchecked_ids = read_unchecked_ids(database, environment_id) - RemovedNodeStore(database, environment_id).load()
-    return describe_skipped_nodes(unchecked_ids, ErasedNodeStore(database, environment_id).load())
 
 
 def _count_keys(session: Session, tracker: DeploymentTracker, summary: DeploymentSummary) -> KeyProgress:

@@ -8,6 +8,7 @@ import click
 import msgspec
 
 from configdb_sync.api.history import RunNode, StoredRun
+from configdb_sync.basics.common.clock import SHORT_RUN_ID_LENGTH
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import format_level_path
 from configdb_sync.basics.common.wording import (
@@ -20,7 +21,7 @@ from configdb_sync.basics.common.wording import (
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.cli.formats import DATA_FORMATS, show_json
 from configdb_sync.cli.help import set_hint_environment
-from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, show_escaped_lines, show_lines, show_message
+from configdb_sync.cli.output import show_escaped_lines, show_lines, show_message
 from configdb_sync.cli.override_output import format_assignment, format_rule_author
 from configdb_sync.cli.tables import Table, TableOutput
 from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion

@@ -16,8 +16,6 @@ from configdb_sync.basics.common.wording import Note, sanitize_line
 from configdb_sync.cli.help import add_options_to_suggestions, is_quiet
 from configdb_sync.errors import SettingsError
 
-SHORT_RUN_ID_LENGTH = 12
-
 _DEFAULT_WIDTH = 80
 _PROTECTED_SPACE = "\0"
 _UNBREAKABLE_TEXT = re.compile(

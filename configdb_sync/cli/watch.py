@@ -13,6 +13,7 @@ import msgspec
 
 from configdb_sync.api.watch import Watcher
 from configdb_sync.api.wiring.session import Session
+from configdb_sync.basics.common.clock import SHORT_RUN_ID_LENGTH
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.times import parse_duration
@@ -26,7 +27,7 @@ from configdb_sync.cli.options import (
     with_session,
     write_output_file,
 )
-from configdb_sync.cli.output import SHORT_RUN_ID_LENGTH, set_log_run_id, show_error, show_lines
+from configdb_sync.cli.output import set_log_run_id, show_error, show_lines
 from configdb_sync.cli.progress import create_progress
 from configdb_sync.cli.serve_settings import with_service_options
 from configdb_sync.cli.tables import Table, TableOutput, table_options

@@ -137,7 +137,7 @@ class TenantsApplication:
         except Exception as cause:
             error = _log_and_convert_error(cause)
         if is_page:
-            return pages.render_error(self.context, environ, error, logged_request.request_id), match
+            return pages.render_error(self.context, environ, match, error, logged_request.request_id), match
         if match is not None and match.template == VERSION_PATH:
             # New users often try this URL first. It requires authentication because it lists the tenants, so point them
             # to the API description.

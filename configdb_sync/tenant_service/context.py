@@ -7,6 +7,7 @@ from configdb_sync.basics.common.clock import Clock, SystemClock
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service.metrics import RequestMetrics
 from configdb_sync.tenant_service.sign_in import SignIn
+from configdb_sync.tenant_service.status_page.probe import ConfigDBProbe
 from configdb_sync.tenants.outbox_worker import OutboxWorker
 from configdb_sync.tenants.parameters import PageLimits
 from configdb_sync.tenants.paths import ResourcePath
@@ -40,6 +41,7 @@ class ServiceContext:
     drivers: DriverChain | None = None
     history: StatusHistory | None = None
     sign_in: SignIn | None = None
+    probe: ConfigDBProbe = field(default_factory=ConfigDBProbe)
     clock: Clock = field(default_factory=SystemClock)
 
     def refresh_status(self, path: ResourcePath) -> bool:

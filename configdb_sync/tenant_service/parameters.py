@@ -14,7 +14,7 @@ from msgspec import Meta
 
 from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.infrastructure.web.errors import http_error
-from configdb_sync.tenants.parameters import Limit, NumberMarker, PageQuery, Query, TenantId, Text
+from configdb_sync.tenants.parameters import Level, Limit, NumberMarker, PageQuery, Query, TenantId, Text
 
 ResourceMarker = Annotated[
     str,
@@ -90,6 +90,8 @@ def convert_query[QueryT: Query](parameters: Mapping[str, Any], query_type: type
         name = str(error).rpartition("$.")[2].rstrip("`")
         choices = _CHOICES.get(types_by_name.get(name))
         advice = f"; use one of {', '.join(choices)}" if choices else ""
+        if types_by_name.get(name) == Level:
+            raise http_error(400, "invalid query: `level` must have the form NAME=VALUE, such as nodes=46") from None
         raise http_error(400, f"invalid query: {str(error)[:200]}{advice}") from None
 
 

@@ -43,7 +43,7 @@ from configdb_sync.tenant_service.context import ApiLimits, ServiceContext
 from configdb_sync.tenant_service.messages import MAX_UNEXPECTED_BODY_BYTES
 from configdb_sync.tenant_service.policy import TenantTokenAccess
 from configdb_sync.tenant_service.sessions import KeystoneSessions, Sessions, TokenSessions
-from configdb_sync.tenant_service.sign_in import SignIn
+from configdb_sync.tenant_service.sign_in import SignIn, SignInFailures
 from configdb_sync.tenants.outbox_worker import LazyClient, OutboxWorker
 from configdb_sync.tenants.proxy_check import find_proxy_problem
 from configdb_sync.tenants.registry import Registry, open_registry
@@ -98,6 +98,7 @@ class TenantService:
         self.options = options
         self._admin_bulkhead = options.create_keystone_bulkhead(session)
         self._public_bulkhead = options.create_keystone_bulkhead(session)
+        self._sign_in_failures = SignInFailures(session.clock)
         # Each worker creates these objects again. Creating them here detects invalid credentials and policies before
         # the workers are forked.
         self.create_admin_access()
@@ -149,7 +150,7 @@ class TenantService:
         sign_in = None
         if (sessions := self.create_sessions(access)) is not None:
             secure = self.options.tls_cert is not None or self.options.behind_proxy
-            sign_in = SignIn(sessions, context.registry, context.clock, secure=secure, workers=self.options.workers)
+            sign_in = SignIn(sessions, context.registry, context.clock, self._sign_in_failures, secure=secure)
         return replace(context, sign_in=sign_in)
 
     def create_admin_access(self) -> Access:

@@ -1,14 +1,13 @@
 """Signing in to the status page and out of it: the form, the cookie, and defenses against guessing and CSRF."""
 
 import hashlib
+import mmap
 import re
-import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from urllib.parse import parse_qsl, urlsplit
 
 import sqlalchemy as sa
-from cachetools import LRUCache
 from sqlalchemy import Connection
 from werkzeug.http import dump_cookie, parse_cookie
 
@@ -39,7 +38,7 @@ FAILURE_WINDOW_SECONDS = 60.0
 
 _MAX_FORM_BYTES = 16 * 1024
 _MAX_SESSION_COOKIES = 8
-_MAX_TRACKED_ADDRESSES = 10_000
+_ADDRESS_BUCKETS = 2**16
 _REVOKED_SESSIONS = tenant_schema.REVOKED_SESSIONS
 
 SECURITY_HEADERS: HeaderLines = (
@@ -65,15 +64,16 @@ def html_response(body: str, status: int = 200, headers: HeaderLines = ()) -> Ap
 class SignIn:
     """Handles signing in to the status page. Thread-safe.
 
-    ``secure`` means that browsers use TLS, either directly or through a proxy. ``workers`` is the number of worker
-    processes. Each process counts failed attempts separately, so the limit is divided by this number.
+    ``secure`` means that browsers use TLS, either directly or through a proxy.
     """
 
-    def __init__(self, sessions: Sessions, registry: Registry, clock: Clock, *, secure: bool, workers: int) -> None:
+    def __init__(
+        self, sessions: Sessions, registry: Registry, clock: Clock, failures: SignInFailures, *, secure: bool
+    ) -> None:
         self._sessions = sessions
         self._secure = secure
         self._clock = clock
-        self._failures = SignInFailures(clock, max(1, MAX_FAILED_ATTEMPTS // workers))
+        self._failures = failures
         self._revoked_sessions = RevokedSessions(registry)
         self._cookie_name = f"{'__Host-' if secure else ''}configdb-sync-admin"
 
@@ -125,7 +125,7 @@ class SignIn:
                 self._failures.record(get_client_address(environ))
             if error.status not in {401, 429, 503}:
                 raise
-            return self.render_form(next_url, error)
+            return self.render_form(next_url, error, form)
         return _redirect(next_url or ROOT_URL, self._build_cookie_header(cookie))
 
     def _end_session(self, cookie: str, environ: Environ) -> None:
@@ -140,14 +140,17 @@ class SignIn:
             raise
         self._revoked_sessions.add(self._sessions.get_session_id(cookie), now, expires_at)
 
-    def render_form(self, next_url: str | None, error: HTTPError | None = None) -> ApiResponse:
-        """Render the sign-in form, with the error of a failed attempt."""
+    def render_form(
+        self, next_url: str | None, error: HTTPError | None = None, form: Mapping[str, str] | None = None
+    ) -> ApiResponse:
+        """Render the sign-in form, with the error of a failed attempt and the fields that are not secret."""
         fields = self._sessions.fields
         asks_for_token = any(field.name == "token" for field in fields)
         body = html.render(
             "sign_in.html",
             **html.build_base_context(self._clock.now()),
             fields=fields,
+            form=form or {},
             next_url=next_url or "",
             error_message=None if error is None else error.message,
             hint="The service prints the path of its token file when it starts." if asks_for_token else "",
@@ -191,33 +194,33 @@ def _hash_session_id(session_id: str) -> str:
 
 
 class SignInFailures:
-    """Limits the failed sign-in attempts per address within this process. Thread-safe."""
+    """Limits the failed sign-in attempts per address. Create it before the workers are forked, so that they share it.
 
-    def __init__(self, clock: Clock, max_attempts: int = MAX_FAILED_ATTEMPTS) -> None:
+    Each address has a slot for each allowed failure, which holds the time at which that failure stops counting. There
+    is no lock, because a killed worker could never release it.
+    """
+
+    def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._max_attempts = max_attempts
-        self._lock = threading.Lock()
-        self._failure_times: LRUCache[str, list[float]] = LRUCache(_MAX_TRACKED_ADDRESSES)
+        self._slots = memoryview(mmap.mmap(-1, _ADDRESS_BUCKETS * MAX_FAILED_ATTEMPTS * 8)).cast("d")
 
     def reject_if_over_limit(self, address: str) -> None:
         """Raise ``HTTPError`` 429 if the address has failed too often recently."""
-        now = self._clock.monotonic()
-        with self._lock:
-            failure_times = self._list_recent_failures(address, now)
-        if len(failure_times) >= self._max_attempts:
-            retry_after = max(1, round(failure_times[0] + FAILURE_WINDOW_SECONDS - now))
+        seconds = self._slots[self._find_oldest_slot(address)] - self._clock.monotonic()
+        if seconds > 0:
+            retry_after = max(1, round(seconds))
             raise http_error(
                 429, f"too many failed attempts; try again in {retry_after} seconds", ("Retry-After", str(retry_after))
             )
 
     def record(self, address: str) -> None:
         """Record a failed attempt."""
-        now = self._clock.monotonic()
-        with self._lock:
-            self._failure_times[address] = [*self._list_recent_failures(address, now), now]
+        self._slots[self._find_oldest_slot(address)] = self._clock.monotonic() + FAILURE_WINDOW_SECONDS
 
-    def _list_recent_failures(self, address: str, now: float) -> list[float]:
-        return [time for time in self._failure_times.get(address, ()) if now - time < FAILURE_WINDOW_SECONDS]
+    def _find_oldest_slot(self, address: str) -> int:
+        # Python salts the hash when it starts, so nobody can choose an address that shares another address's slots.
+        start = hash(address) % _ADDRESS_BUCKETS * MAX_FAILED_ATTEMPTS
+        return min(range(start, start + MAX_FAILED_ATTEMPTS), key=self._slots.__getitem__)
 
 
 def _redirect(url: str, *headers: tuple[str, str]) -> ApiResponse:

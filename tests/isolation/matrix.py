@@ -32,7 +32,7 @@ from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service import routes as tenant_routes
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenant_service.sessions import KeystoneSessions
-from configdb_sync.tenant_service.sign_in import SignIn
+from configdb_sync.tenant_service.sign_in import SignIn, SignInFailures
 from tests.isolation.callers import READ_ROLE
 from tests.operations.status.signing_in import create_cookie
 from tests.support.command_line import CommandLine
@@ -159,7 +159,7 @@ def open_services(
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
         context = create_context(registry, documents=ServiceApi(session, lambda: client), history=history)
         sessions = KeystoneSessions(cloud, access, b"key", log_in)
-        sign_in = SignIn(sessions, registry, context.clock, secure=False, workers=1)
+        sign_in = SignIn(sessions, registry, context.clock, SignInFailures(context.clock), secure=False)
         admin = TenantsApplication(replace(context, sign_in=sign_in), access, policy)
         public = TenantsApplication(context, public_access or access, policy, public=True)
         yield Services(session, configdb, admin, public, Databases(state, stack))

@@ -119,5 +119,5 @@ def _assert_files_agree(matrix: Any, statuses: dict[str, str]) -> None:
             if column["name"] in statuses:
                 assert column["status"] == statuses[column["name"]]
                 assert _BEST_TO_WORST.index(status) <= _BEST_TO_WORST.index(column["status"]), (column, row)
-            assert "failed" not in states or status == "ERROR", (column, row)
+            assert {"failed", "withheld"}.isdisjoint(states) or status == "ERROR", (column, row)
             assert {"pending", "drifted"}.isdisjoint(states) or status in {"BUILD", "ERROR"}, (column, row)

@@ -6,6 +6,8 @@ import uuid
 from datetime import UTC, datetime, timedelta
 from typing import Protocol
 
+SHORT_RUN_ID_LENGTH = 12
+"""How many characters of a run's ID are displayed."""
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 

@@ -136,6 +136,7 @@ class StatusDecision:
         reasons: The reasons by node ID (None for all nodes) and data source.
         valid_until: The time when the next rule expires, if any.
         failed_check: Why the nodes cannot be compared with ConfigDB, or None if they can.
+        unchecked_ids: The nodes whose files may have changed unnoticed.
     """
 
     sources: Mapping[str, StatusUpdate]
@@ -143,6 +144,7 @@ class StatusDecision:
     reasons: Mapping[tuple[str | None, str], Sequence[Reason]] = field(default_factory=dict, repr=False)
     valid_until: datetime | None = None
     failed_check: str | None = None
+    unchecked_ids: Collection[str] = ()
 
     def get_file_status(self, node_id: str, source: str, state: SyncState | None) -> StatusUpdate:
         """Return the status and details of one node's file. ``state`` is the file's entry in the sync matrix."""
@@ -178,7 +180,9 @@ def decide_status(facts: EnvironmentFacts, now: datetime) -> StatusDecision:
     updates = {name: _combine(reasons_by_source[name], is_synced=name in used_sources) for name in facts.owned_sources}
     expiry_times = (entry.time for node in facts.tracked_nodes.values() for entry in node.expiries)
     next_expiry = min((time for time in expiry_times if time > now), default=None)
-    return StatusDecision(updates, None, reasons_by_file, next_expiry, _explain_failed_check(facts))
+    failed_check = _explain_failed_check(facts)
+    unchecked_ids = {row.node for row in matrix.rows} if failed_check else facts.unchecked_ids
+    return StatusDecision(updates, None, reasons_by_file, next_expiry, failed_check, unchecked_ids)
 
 
 def _select_sources(

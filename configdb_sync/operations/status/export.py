@@ -1,4 +1,4 @@
-"""Collect the data for ``configdb-sync status``. This does not need a running service."""
+"""Collect the data for ``configdb-sync status`` and for the status page's notes, without a running service."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -10,21 +10,25 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
-from configdb_sync.errors import ConfigDBSyncError, SettingsError
+from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
+from configdb_sync.errors import ConfigDBSyncError
+from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.records import load_edited_keys
+from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
-from configdb_sync.operations.findings.model import Finding
-from configdb_sync.operations.status.documents import DocumentReader
-from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.infrastructure.store.sync_states import read_matrix_version, read_unchecked_ids
+from configdb_sync.operations.findings.model import Finding, describe_skipped_nodes
 from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.render.single_file import render_single_file
-from configdb_sync.operations.status.views.environments import EnvironmentStatus, EnvironmentSummary, list_environments
-from configdb_sync.tenants.parameters import NumberedPageQuery, PageLimits
+from configdb_sync.operations.status.views.environments import (
+    NO_LIMIT,
+    EnvironmentStatus,
+    EnvironmentSummary,
+    list_environments,
+)
+from configdb_sync.tenants.parameters import NumberedPageQuery
 from configdb_sync.tenants.registry import Registry
-
-_NO_LIMIT = 1_000_000
-"""A page size that effectively disables pagination, because an exported file must contain complete lists."""
 
 
 @dataclass(frozen=True)
@@ -40,7 +44,7 @@ class StatusExport:
     """The status of environments and, if requested, the status page as one HTML file."""
 
     environments: list[EnvironmentStatus]
-    html: str | None = field(repr=False)
+    html: str | None = field(default=None, repr=False)
     unlisted_ids: tuple[int, ...] = ()
     """The IDs of the environments in ConfigDB. Set only if no environment has a status."""
     deployments: Mapping[int, DeploymentSummary] = field(default_factory=dict, repr=False)
@@ -88,34 +92,13 @@ def _iter_obstacles(run_store: RunStore) -> Iterator[Obstacle]:
 
 
 def build_export(
-    registry: Registry,
-    history: StatusHistory,
-    documents: DocumentReader,
-    environment_id: int | None,
-    *,
-    with_html: bool,
+    reader: StatusReader, environment_id: int | None, deployments: Mapping[int, DeploymentSummary]
 ) -> StatusExport:
-    """Return the status of one environment, or of all if ``environment_id`` is None.
-
-    Raises ``SettingsError`` if the environment has no status, for example because it was never synced.
-    """
-    reader = StatusReader(registry, history, documents, limits=PageLimits(max_page_size=_NO_LIMIT), always_wait=True)
-    environments = list_environments(reader, NumberedPageQuery(limit=_NO_LIMIT)).environments
+    """Return the status of one environment, or of all if ``environment_id`` is None, from the state database."""
+    history = reader.history
+    environments = list_environments(reader, NumberedPageQuery(limit=NO_LIMIT), environment_id).environments
     deleted_ids = history.findings.list_deleted()
-    obstacles = [
-        obstacle
-        for obstacle in _iter_obstacles(history.runs)
-        if environment_id in {None, obstacle.environment} and obstacle.environment not in deleted_ids
-    ]
-    if environment_id is not None:
-        environments = [environment for environment in environments if environment.environment == environment_id]
-        if not environments:
-            raise SettingsError(
-                f"environment {environment_id} has no status",
-                hint="; ".join(obstacle.description for obstacle in obstacles)
-                or "the environment was never synced, or its records were deleted;"
-                " run `configdb-sync status` to list the other environments",
-            )
+    deployments = {key: summary for key, summary in deployments.items() if key not in deleted_ids}
     failed_checks = {}
     for entry in environments:
         with OptionalSteps().attempt(Step.STATUS):
@@ -123,11 +106,30 @@ def build_export(
                 failed_checks[entry.environment] = text
     return StatusExport(
         environments,
-        render_single_file(reader, environments, history.clock.now()) if with_html else None,
+        deployments=deployments,
+        findings=history.findings.list_open(environment_id),
+        skipped_nodes={key: _describe_skipped_nodes(history.database, key) for key in deployments},
         failed_checks=failed_checks,
-        obstacles=obstacles,
-        restorable_ids={entry.environment: _list_restorable_ids(registry, entry) for entry in environments},
+        obstacles=[
+            obstacle
+            for obstacle in _iter_obstacles(history.runs)
+            if environment_id in {None, obstacle.environment} and obstacle.environment not in deleted_ids
+        ],
+        restorable_ids={entry.environment: _list_restorable_ids(reader.registry, entry) for entry in environments},
     )
+
+
+def read_export(reader: StatusReader, environment_id: int) -> StatusExport:
+    """Return an environment's status with the stored deployment states, which are cached until they change."""
+    tracker, history = DeploymentTracker(reader.history.database, environment_id), reader.history
+    version = (tracker.store.read_stamp(), read_matrix_version(history.database, history.runs, environment_id))
+    summary = history.cache.get_or_compute(("deployments", environment_id), version, tracker.summarize)
+    return build_export(reader, environment_id, {environment_id: summary})
+
+
+def _describe_skipped_nodes(database: Database, environment_id: int) -> str:
+    unchecked_ids = read_unchecked_ids(database, environment_id) - RemovedNodeStore(database, environment_id).load()
+    return describe_skipped_nodes(unchecked_ids, ErasedNodeStore(database, environment_id).load())
 
 
 def _list_restorable_ids(registry: Registry, status: EnvironmentStatus) -> list[str]:

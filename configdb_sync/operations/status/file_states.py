@@ -2,7 +2,7 @@
 
 import logging
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -14,7 +14,7 @@ from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedEr
 from configdb_sync.infrastructure.store.runs import RUNNING
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
-from configdb_sync.operations.findings.model import DIFFERING_FILE_KINDS, Finding
+from configdb_sync.operations.findings.model import DIFFERING_FILE_KINDS, Finding, FindingKind
 lazy from configdb_sync.operations.status.reader import StatusReader
 
 _LOG = logging.getLogger(__name__)
@@ -25,8 +25,26 @@ _SUMMARY_CACHE_SECONDS = 10
 _UNLISTED_CACHE_SECONDS = 300
 """How long key states are cached if the server cannot list overrides. A new raw override may take this long to show."""
 _STATES_BY_RESULT: dict[SyncState | None, State] = {SyncState.FAILED: State.FAILED, SyncState.SYNCING: State.SYNCING}
-FILE_STATES = (State.FAILED, State.SYNCING, State.PENDING, State.DRIFTED, State.SYNCED, State.UNKNOWN, State.CURRENT)
-"""The states that a file can be in, the most urgent first."""
+STATES_BY_FINDING = {
+    FindingKind.WITHHELD: State.WITHHELD,
+    FindingKind.UNKNOWN_ORIGIN: State.WITHHELD,
+    FindingKind.DRIFT: State.DRIFTED,
+    FindingKind.PENDING: State.PENDING,
+    FindingKind.OVERRIDE_EXPIRED: State.PENDING,
+    FindingKind.NOT_DEPLOYED: State.SYNCED,
+}
+"""The state of the file that a finding reports."""
+FILE_STATES = {
+    State.FAILED: "A sync or the watcher could not process a file.",
+    State.WITHHELD: "A file is not synced until you choose which version to keep.",
+    State.SYNCING: "A sync is in progress.",
+    State.PENDING: "A file is waiting for a sync.",
+    State.DRIFTED: "A file was changed on the node.",
+    State.SYNCED: "An override is synced, but may not be deployed yet.",
+    State.UNKNOWN: "The node or its overrides could not be checked.",
+    State.CURRENT: "No known changes are waiting for a sync or a deployment.",
+}
+"""The states that a file can be in and their meanings, the most urgent first."""
 FileStates = tuple[tuple[State, ...], ...]
 """The states of a node's files, with one tuple per matrix column. A tuple is empty if the node has no such file."""
 
@@ -57,7 +75,7 @@ def read_progress(reader: StatusReader, matrix: SyncMatrix, matrix_version: obje
     try:
         summaries = _list_summaries(reader, environment_id, is_large=is_large)
         if matrix.latest_run is not None and matrix.latest_run.outcome == RUNNING:
-            return OverrideProgress(summaries or (), None, summaries)
+            return OverrideProgress(summaries or (), None, summaries or ())
         rule_set = OverrideStorage.open(reader.documents.get_client(), environment_id).read_rules()
         cache_version = (
             matrix_version,
@@ -101,28 +119,33 @@ def _list_summaries(reader: StatusReader, environment_id: int, *, is_large: bool
 
 
 def compute_file_states(
-    matrix: SyncMatrix, key_states: Iterable[KeyState] | None, findings: Iterable[Finding]
+    matrix: SyncMatrix,
+    key_states: Iterable[KeyState] | None,
+    findings: Iterable[Finding],
+    unchecked_ids: Collection[str] = (),
 ) -> dict[str, FileStates]:
-    """Return the states of each node's files by node ID, given the states of the keys and the open findings."""
+    """Return the states of each node's files by node ID, given the states of the keys and the open findings.
+
+    The files of the nodes in ``unchecked_ids`` are never current.
+    """
     known_states: dict[tuple[str | None, str | None], set[State]] = defaultdict(set)
-    unchecked_ids = set()
+    unknown_ids = set(unchecked_ids)
     for key in key_states or ():
         if key.state is State.MISSING:
-            unchecked_ids.add(key.node)
+            unknown_ids.add(key.node)
         for source in key.data_sources:
             known_states[key.node, source].add(key.state)
     for finding in findings:
-        if finding.kind in DIFFERING_FILE_KINDS:
-            known_states[finding.node, finding.data_source].add(State.DRIFTED)
-        elif finding.is_pending_without_keys:
-            known_states[finding.node, finding.data_source].add(State.PENDING)
+        # Unlike their findings, the key states change as soon as an override is set, synced or deployed.
+        if finding.kind in DIFFERING_FILE_KINDS or finding.is_pending_without_keys:
+            known_states[finding.node, finding.data_source].add(STATES_BY_FINDING[finding.kind])
 
     def compute_states(node_id: str, source: str, status: SyncState | None) -> tuple[State, ...]:
         all_states = {*known_states.get((node_id, source), ()), _STATES_BY_RESULT.get(status)}
         states = tuple(state for state in FILE_STATES if state in all_states)
         if states or status is None:  # An override may be pending for a file that does not exist yet.
             return states
-        return (State.UNKNOWN,) if key_states is None or node_id in unchecked_ids else (State.CURRENT,)
+        return (State.UNKNOWN,) if key_states is None or node_id in unknown_ids else (State.CURRENT,)
 
     return {
         row.node: tuple(compute_states(row.node, *file) for file in zip(matrix.data_sources, row.states, strict=True))

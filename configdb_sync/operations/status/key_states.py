@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import is_overlapping
 from configdb_sync.core.overrides.tracking.states import KeyState, State
-from configdb_sync.infrastructure.store.sync_states import read_unchecked_ids
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.status.file_states import compute_file_states
 from configdb_sync.operations.status.publisher import read_decision
@@ -50,7 +49,6 @@ def read_key_states(reader: StatusReader, environment_id: int, revision: str | N
     # A file that someone has just created on a node is known only from its finding.
     sources = {finding.data_source for finding in findings if finding.data_source}
     matrix, matrix_version = read_node_matrix(history, sources, environment_id, findings)
-    unchecked_ids = read_unchecked_ids(history.database, environment_id)
 
     def build() -> KeyStates:
         files_by_node = compute_file_states(matrix, (), findings)
@@ -58,7 +56,7 @@ def read_key_states(reader: StatusReader, environment_id: int, revision: str | N
         for row in matrix.rows:
             files = zip(matrix.data_sources, files_by_node[row.node], strict=True)
             found = [(source, state) for source, states in files for state in states]
-            if not found or row.node in unchecked_ids or decision.failed_check or decision.run_id:
+            if not found or row.node in decision.unchecked_ids or decision.run_id:
                 found.append(("", State.UNKNOWN))
             found += [(problem.data_source or "", State.FAILED) for problem in row.problems]
             entries[row.node] = [KeyState(row.node, (), [source], state) for source, state in found]
@@ -68,5 +66,5 @@ def read_key_states(reader: StatusReader, environment_id: int, revision: str | N
         return KeyStates(entries, hashlib.sha256(repr(entries).encode()).hexdigest())
 
     stamp = TrackedNodeStore(history.database, environment_id).read_stamp()
-    version = (revision or object(), matrix_version, findings, stamp, unchecked_ids, decision)
+    version = (revision or object(), matrix_version, findings, stamp, decision)
     return history.progress_cache.get_or_compute(("all_key_states", environment_id), version, build)

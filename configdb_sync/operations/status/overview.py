@@ -26,6 +26,7 @@ class NodeSummary(Body, kw_only=True):
 
     count: Count
     failed: list[str]
+    withheld: list[str]
     drifted: list[str]
     edited: list[str]
 
@@ -44,13 +45,14 @@ def compute_node_states(row: NodeRow, files: FileStates) -> set[State]:
 
 
 def summarize_nodes(matrix: SyncMatrix, findings: Sequence[Finding], edits: Iterable[Finding] = ()) -> NodeSummary:
-    """Return the node count and the IDs of the failed, drifted and edited nodes, without querying ConfigDB."""
+    """Return the node count and the IDs of the nodes that need attention, without querying ConfigDB."""
     files_by_node = compute_file_states(matrix, None, findings)
     states_by_node = {row.node: compute_node_states(row, files_by_node[row.node]) for row in matrix.rows}
     edited_ids = {edit.node for edit in edits}
     return NodeSummary(
         count=len(states_by_node),
         failed=[node_id for node_id, states in states_by_node.items() if State.FAILED in states],
+        withheld=[node_id for node_id, states in states_by_node.items() if State.WITHHELD in states],
         drifted=[node_id for node_id, states in states_by_node.items() if State.DRIFTED in states],
         edited=[node_id for node_id in states_by_node if node_id in edited_ids],
     )

@@ -12,8 +12,8 @@ from configdb_sync.tenants.parameters import Level, Limit, PageQuery, Query, Req
 class MatrixQuery(PageQuery, frozen=True, kw_only=True):
     """Query parameters that filter the status table of an environment's nodes.
 
-    ``node`` is part of a node's ID or FQDN. ``status`` (such as ``ERROR``) and ``state`` (such as ``drifted``) select
-    the nodes that have a matching file.
+    ``node`` is part of a node's ID, FQDN, name or role. ``status`` (such as ``ERROR``) and ``state`` (such as
+    ``drifted``) select the nodes that have a matching file.
     """
 
     node: Text | None = None
@@ -50,13 +50,17 @@ class OverridesQuery(SearchQuery, frozen=True, kw_only=True):
 
 
 class DocumentQuery(Query, frozen=True, kw_only=True):
-    """Query parameters for a data source at one level. ``show`` selects either the keys or the version history."""
+    """Query parameters for a data source at one level. ``show`` selects either the keys or the version history.
+
+    ``key`` is part of a key, and ``text`` is part of a key or of its masked values.
+    """
 
     limit: Limit | None = None
     level: Level = ""
     show: Literal["layers", "history"] = "layers"
     kind: Literal["overrides", "values"] = "overrides"
     key: Text | None = None
+    text: Text | None = None
     marker: (
         Annotated[
             Text,

@@ -64,24 +64,21 @@ class StatusReader:
 
     def refresh_status(self, environment_id: int) -> bool:
         """Refresh the environment's status from the status drivers, and return whether all drivers responded."""
-        if self.drivers is None:
+        owner_ids = [owner_id for environment in self._find(environment_id) for owner_id in environment.holdings]
+        if self.drivers is None or not owner_ids:  # The drivers are not polled for a deleted tenant.
             try_publish_status(self.history, environment_id)
             return True
-        owner_ids = self._list_owner_ids(environment_id)
         # Build a list, so that all() cannot stop before every tenant has been refreshed.
         refresh_results = [self.drivers.refresh(ResourcePath(owner_id, environment_id)) for owner_id in owner_ids]
         return all(refresh_results)
 
     def check_environment_exists(self, environment_id: int) -> None:
         """Raise ``StatusNotFoundError`` unless a tenant owns part of the environment."""
-        if not self._list_owner_ids(environment_id):
+        if not self._find(environment_id):
             raise StatusNotFoundError(f"environment {environment_id} not found")
 
-    def _list_owner_ids(self, environment_id: int) -> list[str]:
-        """Return the IDs of the tenants that own part of an environment."""
-        page = self.registry.read(
-            lambda connection: queries.list_environments(
-                connection, marker=None, limit=1, only_environment_id=environment_id
-            )
-        )
-        return [owner_id for environment in page.items for owner_id in environment.holdings]
+    def _find(self, environment_id: int) -> Sequence[queries.EnvironmentHoldings]:
+        """Return the environment with its owners, or nothing if no tenant owns part of it."""
+        return self.registry.read(
+            lambda connection: queries.list_environments(connection, None, 1, environment_id)
+        ).items

@@ -1,19 +1,24 @@
 """Handlers of the HTML pages. Each page renders the same values that its JSON route returns."""
 
 import re
+from collections import defaultdict
+from dataclasses import replace
 from http import HTTPStatus
 from typing import Any
-from urllib.parse import unquote, urlsplit
+from urllib.parse import parse_qsl, unquote, urlsplit
 from wsgiref.types import WSGIEnvironment
 
 import msgspec
 
 from configdb_sync.basics.common.urls import is_loopback_host
+from configdb_sync.core.overrides.model.key_changes import KeyEntry
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.web.access import Access, Caller, get_request_token
 from configdb_sync.infrastructure.web.errors import HTTPError, http_error
-from configdb_sync.infrastructure.web.requests import Environ, RequestTarget, parse_target
+from configdb_sync.infrastructure.web.requests import Environ, RequestTarget, get_target, parse_target
 from configdb_sync.infrastructure.web.responses import ApiResponse
+from configdb_sync.operations.status.export import read_export
+from configdb_sync.operations.status.notes import iter_notes
 from configdb_sync.operations.status.parameters import (
     DocumentQuery,
     FindQuery,
@@ -23,6 +28,7 @@ from configdb_sync.operations.status.parameters import (
     OverridesQuery,
     SearchQuery,
 )
+from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import ROOT_URL, SIGN_IN_URL, Links, Navigation, build_navigation
 from configdb_sync.operations.status.views import (
@@ -106,17 +112,37 @@ def enable_navigation(context: ServiceContext, environ: WSGIEnvironment, match: 
     environ[_NAVIGATION_KEY] = build_navigation(match.environment, name)
 
 
-def render_error(context: ServiceContext, environ: Environ, error: HTTPError, request_id: str) -> ApiResponse:
-    """Return an HTML error page. If ``error`` has a 3xx status, return a redirect without a body instead."""
+def render_error(
+    context: ServiceContext, environ: Environ, match: Match | None, error: HTTPError, request_id: str
+) -> ApiResponse:
+    """Return an HTML error page. If ``error`` has a 3xx status, return a redirect without a body instead.
+
+    If a submitted form may have caused the error, the page shows that form again.
+    """
     if error.status < 400:
         return ApiResponse(error.status, headers=(*error.headers, *SECURITY_HEADERS))
-    variables = html.build_base_context(context.clock.now()) | {
+    # A user who lacks a role must be able to sign in as another user.
+    can_sign_out = context.sign_in is not None and "REMOTE_USER" in environ
+    variables = html.build_base_context(context.clock.now(), can_sign_out=can_sign_out) | {
         "navigation": environ.get(_NAVIGATION_KEY, Navigation({"Environments": ROOT_URL})),
         "title": HTTPStatus(error.status).phrase,
         "message": error.message,
         "request_id": request_id,
     }
+    # Only an authorized request has menus.
+    if match and error.status in {400, 404} and _NAVIGATION_KEY in environ and (query := get_target(environ).query):
+        _, _, subpage = match.template.partition("{environment}/")
+        if match.environment is not None and not subpage.startswith("nodes/"):
+            form = subpage.partition("/")[0] or "nodes"
+            variables |= {"form": form, "query": defaultdict(str, parse_qsl(query)), "page_url": match.build_url()}
     return html_response(html.render("error.html", **variables), error.status, error.headers)
+
+
+def _open_reader(request: Request[Any]) -> StatusReader:
+    """Return a reader for a page that needs ConfigDB. It gives up quickly if ConfigDB does not respond."""
+    api = request.context.documents
+    get_client = request.context.probe.guard(api.get_client, request.context.clock)
+    return replace(open_status_reader(request), documents=replace(api, get_client=get_client))
 
 
 def _render_page(
@@ -148,18 +174,20 @@ def _build_next_page_url(request: Request[Any], next_api_url: str | None) -> str
 
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """Render all environments."""
-    reader = open_status_reader(request)
+    reader = _open_reader(request)
     view = environments.list_environments(reader, request.query)
     node_states = {item.environment: matrix.read_files(reader, item.environment) for item in view.environments}
-    return _render_page(request, "environments.html", view, view.environments_next, node_states=node_states)
+    is_stale = not all(files.is_fresh for files in node_states.values())
+    return _render_page(
+        request, "environments.html", view, view.environments_next, node_states=node_states, is_stale=is_stale
+    )
 
 
 def list_tenants(request: Request[TenantListQuery]) -> ApiResponse:
     """Render the list of active tenants, or the list of deleted tenants that can be recovered."""
-    page = read_tenant_page(request)
-    return _render_page(
-        request, "tenants.html", page, page.tenants_next, recoverable=request.query.recoverable == "true"
-    )
+    page, holdings = read_tenant_page(request), environments.list_holdings(open_status_reader(request))
+    recoverable = request.query.recoverable == "true"
+    return _render_page(request, "tenants.html", page, page.tenants_next, recoverable=recoverable, holdings=holdings)
 
 
 def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
@@ -170,7 +198,7 @@ def list_audit_entries(request: Request[NumberedPageQuery]) -> ApiResponse:
 
 def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
     """Render the status of each node and data source."""
-    reader = open_status_reader(request)
+    reader = _open_reader(request)
     query = msgspec.structs.replace(request.query, limit=request.query.limit or NODES_PER_PAGE)
     result = matrix.get_matrix(reader, request.environment, query)
     table = reader.history.cache.get_or_compute(
@@ -178,33 +206,34 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
         (result.cache_version, result.view.data_sources),
         lambda: html.render_matrix(result.view, Links()),
     )
-    summaries = environments.list_environments(reader, NumberedPageQuery(), only_id=request.environment).environments
+    export = read_export(reader, request.environment)
     return _render_page(
         request,
         "environment.html",
         result.view,
         result.view.nodes_next,
-        summary=next(iter(summaries), None),
+        summaries=export.environments,
+        notes=list(iter_notes(export)),
         table=table,
-        is_fresh=result.is_fresh,
+        is_stale=not result.is_fresh,
     )
 
 
 def show_node(request: Request[Query]) -> ApiResponse:
     """Render a node."""
-    view = nodes.get_node(open_status_reader(request), request.environment, request.match.node)
+    view = nodes.get_node(_open_reader(request), request.environment, request.match.node)
     return _render_page(request, "node.html", view)
 
 
 def search(request: Request[FindQuery]) -> ApiResponse:
     """Render the search form, with the matching nodes and keys."""
-    view = search_environment(open_status_reader(request), request.environment, request.query)
+    view = search_environment(_open_reader(request), request.environment, request.query)
     return _render_page(request, "search.html", view, view.keys_next)
 
 
 def list_key_changes(request: Request[HistoryQuery]) -> ApiResponse:
     """Render the changes to a key or to all keys."""
-    view = history.list_key_changes(open_status_reader(request), request.environment, request.query)
+    view = history.list_key_changes(_open_reader(request), request.environment, request.query)
     return _render_page(request, "history.html", view, view.entries_next)
 
 
@@ -222,8 +251,10 @@ def show_run(request: Request[Query]) -> ApiResponse:
 
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """Render an environment's overrides."""
-    view = overrides.list_overrides(open_status_reader(request), request.environment, request.query)
-    return _render_page(request, "overrides.html", view, view.overrides_next)
+    reader = _open_reader(request)
+    view = overrides.list_overrides(reader, request.environment, request.query)
+    notes = list(iter_notes(read_export(reader, request.environment)))
+    return _render_page(request, "overrides.html", view, view.overrides_next, notes=notes)
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
@@ -237,30 +268,41 @@ def look_up_key(request: Request[LookupFormQuery]) -> ApiResponse:
     form, view = request.query, None
     if form.node and form.key:
         query = LookupQuery(node=form.node, key=form.key, merge=form.merge)
-        view = nodes.look_up_key(open_status_reader(request), request.environment, query)
+        view = nodes.look_up_key(_open_reader(request), request.environment, query)
     return _render_page(request, "lookup.html", view)
 
 
 def show_document(request: Request[DocumentQuery]) -> ApiResponse:
-    """Render a data source's values, overrides and effective data, or its version history if requested.
-
-    The level defaults to the root level.
-    """
-    reader, query = open_status_reader(request), request.query
+    """Render a data source's values, overrides and effective data, or their history. The default level is the root."""
+    reader, query, name = _open_reader(request), request.query, request.data_source
+    current_tab = query.kind if query.show == "history" else "layers"
     view: documents.LayersView | documents.HistoryView
-    if query.show == "history":
-        view = documents.get_history(reader, request.environment, request.data_source, query)
-        current_tab, next_api_url = view.kind, view.versions_next
+    if current_tab == "values":
+        view = documents.get_history(reader, request.environment, name, query)
+        next_api_url = view.versions_next
     else:
-        view = documents.get_layers(reader, request.environment, request.data_source, query)
-        current_tab, next_api_url = "layers", view.leaves_next
+        view = documents.get_layers(reader, request.environment, name, query)
+        next_api_url = view.leaves_next if current_tab == "layers" else None
+    node = documents.find_node(reader, request.environment, tuple(view.level.items()))
+
+    def concerns_file(entry: KeyEntry) -> bool:
+        return history.is_override_change(entry) and name in entry.data_sources and (not node or node.id in entry.nodes)
+
+    # The versions of an override document also differ in the keys that a sync has only copied into it.
+    changes = (
+        history.list_recent_changes(reader, request.environment, concerns_file) if current_tab == "overrides" else ()
+    )
+    open_findings = reader.history.findings.list_open(request.environment)
+    file_findings = [item for item in open_findings if node and (item.node, item.data_source) == (node.id, name)]
     level_url = add_query(request.match.build_url(), {"level": query.level})
     tabs = [
         ("layers", "Values and overrides", level_url),
         ("overrides", "Override history", f"{level_url}&show=history&kind=overrides"),
-        ("values", "Value history", f"{level_url}&show=history&kind=values"),
     ]
-    return _render_page(request, "document.html", view, next_api_url, tabs=tabs, current_tab=current_tab)
+    if reader.documents.get_client().keeps_versions:
+        tabs.append(("values", "Value history", f"{level_url}&show=history&kind=values"))
+    variables = {"tabs": tabs, "current_tab": current_tab, "changes": changes, "findings": file_findings}
+    return _render_page(request, "document.html", view, next_api_url, **variables)
 
 
 def show_sign_in_form(request: Request[SignInQuery]) -> ApiResponse:

@@ -30,6 +30,7 @@ from configdb_sync.operations.findings.model import (
 from configdb_sync.operations.findings.store import FindingStore
 from tests.core.deploy.conftest import NEW_OPTION, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.memory_cloud import BeforeBatch
+from tests.support.pages import assert_page_agrees
 
 PLUGIN_FILE, WRITER = "plugins/monitor", "monitor-hiera"
 PLACEHOLDERS = {"NODE": "2", "KEY": "nova"}
@@ -347,6 +348,7 @@ def test_every_kind_of_finding_has_a_case() -> None:
 def test_following_the_hint_ends_the_finding(fuel: FuelCloud, case: Case) -> None:
     step = case.cause(fuel)
     finding, *_ = watch(fuel, case.kind)
+    assert_page_agrees(fuel.cloud)
     hint = describe_failed_value(finding) if case.kind is FindingKind.VALUE_FAILED else finding.text
     commands = [match["arguments"] for match in SUGGESTED_COMMAND.finditer(hint)] or list(list_next_commands(finding))
     chosen_commands = [command for command in commands if re.search(case.choice, command)]

@@ -97,7 +97,8 @@ class Outputs:
             undecided = count_by_file(findings, "withheld") + count_by_file(findings, "unknown-origin")
             for state, files in (
                 (State.PENDING, pending),
-                (State.DRIFTED, drifted + undecided),
+                (State.DRIFTED, drifted),
+                (State.WITHHELD, undecided),
                 (State.SYNCED, _count_keys_by_file(states, State.SYNCED)),
             ):
                 assert {file for file in page if state in page[file]} == files.keys() & page.keys(), state

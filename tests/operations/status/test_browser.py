@@ -101,16 +101,72 @@ def test_pages_obey_the_content_security_policy_and_run_no_injected_code(
     assert header_display == "flex", "the embedded stylesheet must be applied"
 
 
-def test_page_refreshes_itself_unless_the_user_is_typing(signed_in_browser: Chrome, base_url: str) -> None:
-    signed_in_browser.get(f"{base_url}/status/environments/1")
-    field = signed_in_browser.find_element(By.ID, "node")
-    field.send_keys("2")
-    assert signed_in_browser.execute_script("return heldRefresh()") == "held"
-    signed_in_browser.get(f"{base_url}/status/environments/1/overrides")
-    signed_in_browser.execute_script("window.isOld = true; heldRefresh()")
-    WebDriverWait(signed_in_browser, TIMEOUT_SECONDS).until(
-        lambda chrome: chrome.execute_script("return !window.isOld")
+def list_visible_rows(driver: Chrome) -> list[str]:
+    """Return the text of each visible row. One script reads them all, because the filter may be at work."""
+    texts: list[str] = driver.execute_script(
+        "return [...document.querySelectorAll('main table[id] tbody tr')]"
+        ".filter((row) => row.checkVisibility()).map((row) => row.textContent)"
     )
+    return texts
+
+
+def type_filter(driver: Chrome, text: str) -> None:
+    driver.find_element(By.CSS_SELECTOR, "input[data-table]").send_keys(text)
+    # The count may be from an earlier pause in the typing, so also wait until no other row is left.
+    WebDriverWait(driver, TIMEOUT_SECONDS).until(
+        lambda _: (
+            "shown" in driver.find_element(By.ID, "match-count").text
+            and all(text in row for row in list_visible_rows(driver))
+        )
+    )
+
+
+@pytest.mark.parametrize(
+    ("page", "text"),
+    [
+        ("/status/environments/1/overrides", "a key"),
+        (GLOBALS, "a key"),
+        ("/status/environments/1", "primary-database"),
+        ("/status/environments/1", "NAME"),
+    ],
+)
+def test_filter_keeps_the_rows_that_contain_a_value_or_a_name(
+    signed_in_browser: Chrome, base_url: str, site: StatusSite, page: str, text: str
+) -> None:
+    text = site.admin.get("/environments/1/nodes/2").json["name"] if text == "NAME" else text
+    signed_in_browser.get(base_url + page)
+    type_filter(signed_in_browser, text)
+    rows = list_visible_rows(signed_in_browser)
+    assert rows
+    press_keys(signed_in_browser, Keys.ENTER)
+    WebDriverWait(signed_in_browser, TIMEOUT_SECONDS).until(lambda chrome: chrome.current_url != base_url + page)
+    assert list_visible_rows(signed_in_browser) == rows, "the server must find the same rows"
+
+
+def refresh_after_typing(driver: Chrome) -> None:
+    assert driver.execute_script("return heldRefresh()") == "held", "a reload would lose keystrokes"
+    driver.execute_script("window.isOld = true; heldRefresh()")
+    WebDriverWait(driver, TIMEOUT_SECONDS).until(
+        lambda _: driver.execute_script("return !window.isOld && document.readyState === 'complete'")
+    )
+
+
+def test_refresh_keeps_the_filter_and_the_focus(signed_in_browser: Chrome, base_url: str) -> None:
+    signed_in_browser.get(f"{base_url}/status/environments/7")
+    type_filter(signed_in_browser, "node-5")
+    refresh_after_typing(signed_in_browser)
+    assert get_focused_element(signed_in_browser).get_attribute("value") == "node-5"
+    assert len(list_visible_rows(signed_in_browser)) == 1
+    tab_to(signed_in_browser, "5")
+    refresh_after_typing(signed_in_browser)
+    assert get_focused_element(signed_in_browser).get_attribute("href").endswith("/nodes/5")
+
+
+def test_filtered_rows_can_be_reached_with_the_tab_key(signed_in_browser: Chrome, base_url: str) -> None:
+    signed_in_browser.get(f"{base_url}/status/environments/7")
+    type_filter(signed_in_browser, "node-5")
+    tab_to(signed_in_browser, "5")
+    assert get_focused_element(signed_in_browser).get_attribute("href").endswith("/nodes/5")
 
 
 def test_injected_script_and_style_are_blocked(signed_in_browser: Chrome, base_url: str) -> None:

@@ -9,6 +9,7 @@ import pytest
 
 from configdb_sync.api import Workspace
 from configdb_sync.core.queries.search import KeyMatch, parse_pattern
+from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.status.render.html import suggest_commands
 from tests.fuel.nailgun.conftest import create_small_nailgun
 from tests.operations.status.conftest import SCRIPT, StatusSite
@@ -110,11 +111,11 @@ def test_matrix_shows_the_roles(site: StatusSite) -> None:
 def test_pending_item_has_its_command(site: StatusSite, page: str) -> None:
     text, selection = read_page_text(site, ENVIRONMENT + page), " --node 2" if page else ""
     assert f"configdb-sync sync --env 1{selection}" in text
-    assert f"configdb-sync deploy --env 1{selection}" in text or page == "/findings"
+    assert "configdb-sync deploy" not in text, "without Nailgun, the command would fail"
 
 
 def test_command_is_safe_to_paste_whatever_a_node_calls_itself() -> None:
-    assert list(suggest_commands("drifted", 1, ["2;reboot"])) == [
+    assert list(suggest_commands(Finding(1, FindingKind.DRIFT, "edited"), 1, ["2;reboot"])) == [
         "configdb-sync sync --env 1 --node '2;reboot'",
         "configdb-sync node restore --env 1 --node '2;reboot'",
     ]

@@ -321,12 +321,13 @@ def test_tenant_token_does_not_sign_in(site: StatusSite) -> None:
 @pytest.fixture(scope="module")
 def proxied_api(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Api]:
     state = tmp_path_factory.mktemp("proxied") / "state"
-    with run_tenant_service(state, "--drivers", "none", "--workers", "1", "--behind-proxy") as (api, _):
+    with run_tenant_service(state, "--drivers", "none", "--workers", "2", "--behind-proxy") as (api, _):
         yield api
 
 
 @pytest.mark.slow
 def test_failed_sign_ins_are_rate_limited(proxied_api: Api) -> None:
+    """Whichever workers receive the attempts, they count them together."""
     address = "X-Forwarded-For: 192.0.2.1"
     replies = [sign_in(proxied_api, address, token="wrong") for _ in range(12)]
     assert [reply.status for reply in replies] == [401] * 10 + [429] * 2

@@ -16,6 +16,7 @@ from configdb_sync.infrastructure.web.requests import Environ
 from configdb_sync.tenant_service.sessions import SESSION_SECONDS, TokenSessions
 from configdb_sync.tenant_service.sign_in import SignIn, SignInFailures
 from tests.operations.status.signing_in import NOW, create_cookie, create_keystone_sessions
+from tests.support import processes
 from tests.support.clocks import ManualClock
 from tests.tenants.support import open_state_registry
 
@@ -112,7 +113,7 @@ class NamedAccess:
 def test_several_cookies_must_identify_one_user(tmp_path: Path) -> None:
     sessions = replace(create_keystone_sessions("unused"), access=NamedAccess())
     with closing(open_state_registry(tmp_path)) as registry:
-        sign_in = SignIn(sessions, registry, ManualClock(), secure=False, workers=1)
+        sign_in = SignIn(sessions, registry, ManualClock(), SignInFailures(ManualClock()), secure=False)
 
         def authenticate(*cookies: str) -> Caller:
             header = "; ".join(f"configdb-sync-admin={create_cookie(cookie)}" for cookie in cookies)
@@ -171,12 +172,13 @@ def test_signing_out_revokes_the_keystone_token(is_unavailable: bool) -> None:
     assert revoked_tokens == ["gAAAA-token"]
 
 
-def test_failed_attempts_are_limited_per_address() -> None:
+def test_failed_attempts_are_limited_per_address_across_workers() -> None:
     clock = ManualClock()
-    failures = SignInFailures(clock, max_attempts=3)
-    for _ in range(3):
-        failures.reject_if_over_limit("a")
+    failures = SignInFailures(clock)
+    for _ in range(9):
         failures.record("a")
+    failures.reject_if_over_limit("a")
+    processes.wait_for_child(processes.fork(lambda: failures.record("a")))
     with pytest.raises(HTTPError) as caught:
         failures.reject_if_over_limit("a")
     assert (caught.value.status, dict(caught.value.headers)["Retry-After"]) == (429, "60")

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.api import Workspace
+from configdb_sync.operations.findings.model import Finding, FindingKind
 from configdb_sync.operations.status.render.html import suggest_commands
 from tests.operations.watch.conftest import edit_node_file
 from tests.support.clocks import ManualClock
@@ -44,7 +45,8 @@ def test_one_unsynced_rule_does_not_hide_drift(cli: CommandLine, tmp_path: Path)
 
 def test_command_for_a_large_group_of_drifted_nodes_does_not_affect_other_nodes() -> None:
     node_ids = [str(number) for number in range(30)]
-    assert all(command.endswith(",".join(node_ids)) for command in suggest_commands("drifted", 1, node_ids))
+    drift = Finding(1, FindingKind.DRIFT, "edited")
+    assert all(command.endswith(",".join(node_ids)) for command in suggest_commands(drift, 1, node_ids))
     assert list(suggest_commands("pending", 1, node_ids)) == ["configdb-sync sync --env 1"]
 
 

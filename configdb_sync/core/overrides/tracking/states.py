@@ -33,6 +33,7 @@ class State(StrEnum):
     """The states of a key, an override or a file on a node, the most urgent first. All outputs use these words."""
 
     FAILED = "failed"
+    WITHHELD = "withheld"
     SYNCING = "syncing"
     PENDING = "pending"
     DRIFTED = "drifted"

@@ -28,37 +28,19 @@ from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.report.outputs import ProblemOutput
 from configdb_sync.operations.findings.model import (
-    DRIFT_CHOICES,
+    NEXT_COMMANDS,
     Finding,
     FindingKind,
     group_findings,
     list_next_commands,
 )
-from configdb_sync.operations.status.file_states import FileStates
+from configdb_sync.operations.status.file_states import FILE_STATES, STATES_BY_FINDING, FileStates
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, quote_level
 from configdb_sync.operations.status.views.matrix import MatrixColumn, MatrixView
 
 TEMPLATE_DIRECTORY = Path(__file__).parent / "templates"
 MAX_VALUE_LENGTH = 400
 """The maximum number of characters to display for a value. A longer value is truncated, and its length is shown."""
-FILE_STATE_DESCRIPTIONS = {
-    State.FAILED: "A sync or the watcher could not process a file.",
-    State.SYNCING: "A sync is in progress.",
-    State.PENDING: "A file is waiting for a sync.",
-    State.DRIFTED: "A file was changed on the node.",
-    State.SYNCED: "An override is synced, but may not be deployed yet.",
-    State.UNKNOWN: "The node or its overrides could not be checked yet.",
-    State.CURRENT: "No known changes are waiting for a sync or a deployment.",
-}
-_COMMANDS = {State.PENDING.value: {"sync": ""}, State.SYNCED.value: {"deploy": ""}, State.DRIFTED.value: DRIFT_CHOICES}
-"""The suggested commands for each file state, each with its purpose if the operator must choose."""
-_STATES_BY_FINDING_KIND = {
-    FindingKind.PENDING: State.PENDING,
-    FindingKind.OVERRIDE_EXPIRED: State.PENDING,
-    FindingKind.DRIFT: State.DRIFTED,
-    FindingKind.NOT_DEPLOYED: State.SYNCED,
-}
-"""A finding that reports a file state is shown in the color of that state. All other findings are shown as errors."""
 _DEPLOYMENT_LABELS = {
     DeploymentState.WAITING: "not deployed yet",
     DeploymentState.RUNNING: DeploymentState.RUNNING.value,
@@ -177,20 +159,17 @@ def format_age(time: datetime, now: datetime | None) -> str:
 
 
 def suggest_commands(subject: str | Finding, environment_id: int, node_ids: Sequence[str] = ()) -> dict[str, str]:
-    """Return the commands that an operator can run to resolve a state, such as ``drifted``, or a finding.
+    """Return the commands that resolve a finding or the state ``pending``, each with its purpose, which may be empty.
 
-    The result maps each command to a description, which may be empty.
+    Other states have no command, because the step that works depends on their findings.
 
-    The commands select ``node_ids`` with ``--node``. If the list is too long, ``--node`` is omitted, so the command
-    applies to all nodes.
-
-    Commands for the ``drifted`` state always list the nodes. Otherwise, they could accept or undo unrelated edits on
-    other nodes.
+    The commands select ``node_ids`` with ``--node``, unless the list is too long. Commands for drift always list the
+    nodes. Otherwise, they could accept or undo unrelated edits on other nodes.
     """
     if isinstance(subject, Finding):
         purposes, is_drift = list_next_commands(subject), subject.kind is FindingKind.DRIFT
     else:
-        purposes, is_drift = _COMMANDS.get(subject, {}), subject == State.DRIFTED
+        purposes, is_drift = {NEXT_COMMANDS[FindingKind.PENDING]: ""} if subject == State.PENDING else {}, False
     lists_nodes = len(node_ids) <= _MAX_NODES_IN_COMMAND or is_drift
     selection = f" --node {shlex.quote(','.join(node_ids))}" if node_ids and lists_nodes else ""
     return {
@@ -249,7 +228,7 @@ def get_jinja_environment() -> Environment:
         "names": format_names,
         "by_cause": group_by_cause,
         "finding_groups": group_findings,
-        "finding_class": lambda kind: _STATES_BY_FINDING_KIND.get(kind, "bad"),
+        "finding_class": lambda kind: STATES_BY_FINDING.get(kind, "bad"),
         "count_of": format_count,
         "breakable": allow_breaks_between_words,
         "wrappable": allow_breaks_in_long_words,
@@ -269,7 +248,7 @@ def get_jinja_environment() -> Environment:
         "version": __version__,
         "environment_title": format_environment_title,
         "next_commands": suggest_commands,
-        "file_states": FILE_STATE_DESCRIPTIONS,
+        "file_states": FILE_STATES,
     }
     return environment
 
@@ -290,6 +269,7 @@ def build_base_context(now: datetime, *, user: str = "", can_sign_out: bool = Fa
         "now": now,
         "navigation": Navigation(),
         "page_url": "",
+        "is_stale": False,
         "can_sign_out": can_sign_out,
         "user": user,
     }

@@ -1,6 +1,6 @@
 """The status page as a standalone HTML file with environments, nodes, overrides, runs and documents."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import datetime
 
@@ -8,12 +8,13 @@ from configdb_sync.basics.common.names import parse_level_path
 from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.core.inventory.nodes import UnknownNodeError
 from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
+from configdb_sync.operations.status.export import StatusExport
+from configdb_sync.operations.status.notes import iter_notes
 from configdb_sync.operations.status.parameters import DocumentQuery, MatrixQuery, OverridesQuery
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, format_level
-from configdb_sync.operations.status.views.documents import LayersView, VersionItem, get_history, get_layers
-from configdb_sync.operations.status.views.environments import EnvironmentStatus
+from configdb_sync.operations.status.views.documents import LayersView, get_layers
 from configdb_sync.operations.status.views.matrix import MatrixView, get_matrix
 from configdb_sync.operations.status.views.overrides import OverridePage, list_overrides
 from configdb_sync.operations.status.views.runs import RunItem, list_runs
@@ -69,7 +70,6 @@ class _FileDocument:
     anchor: str
     level: str
     layers: LayersView
-    override_versions: list[VersionItem]
 
 
 @dataclass
@@ -83,9 +83,9 @@ class _EnvironmentSection:
     error_message: str = ""
 
 
-def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentStatus], now: datetime) -> str:
-    """Render the file for the given environments."""
-    links = FileLinks()
+def render_single_file(reader: StatusReader, export: StatusExport, now: datetime) -> str:
+    """Render the file for the exported environments."""
+    links, environments = FileLinks(), export.environments
     sections = [_build_section(reader, environment.environment, links) for environment in environments]
     anchors = {
         format_environment_title(item.environment, item.name): links.environment(item.environment)
@@ -93,6 +93,7 @@ def render_single_file(reader: StatusReader, environments: Sequence[EnvironmentS
     }
     variables = html.build_base_context(now) | {
         "policy": html.build_security_policy(is_served_over_http=False),
+        "notes": list(iter_notes(export)),
         "navigation": Navigation(anchors),
         "node_states": {section.matrix.environment: section.matrix for section in sections},
     }
@@ -129,21 +130,14 @@ def _add_documents(reader: StatusReader, section: _EnvironmentSection) -> None:
 
 
 def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _FileDocument | None:
-    """Return a data source's keys and override history at a level, or None if ConfigDB has no such document."""
+    """Return a data source's keys at a level, or None if ConfigDB has no such document."""
     resource = owner.resource
     try:
         layers = get_layers(reader, resource.environment, resource.name, DocumentQuery(level=level, limit=MAX_LEAVES))
     except NotFoundError, ResourceNotFoundError, UnknownNodeError:
         return None  # The node failed before its first upload.
-    client = reader.documents.get_client()
-    has_versions = client.keeps_versions and any(leaf.override_level for leaf in layers.leaves)
-    versions = (
-        get_history(reader, resource.environment, resource.name, DocumentQuery(level=level)).versions
-        if has_versions
-        else []
-    )
     anchor = f"d-{resource.environment}-{percent_encode(resource.name)}-{percent_encode(level)}"
-    return _FileDocument(anchor, level, layers, versions)
+    return _FileDocument(anchor, level, layers)
 
 
 def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tuple[SourceOwner, str]]:

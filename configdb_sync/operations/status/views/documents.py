@@ -1,5 +1,6 @@
 """A data source's keys at one level, and the versions of its documents."""
 
+import json
 import re
 from collections.abc import Sequence
 from datetime import datetime
@@ -9,6 +10,7 @@ from msgspec import UNSET
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json
 from configdb_sync.basics.common.masking import Masker
+from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.configdb.client.changes import list_versions, read_version
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -18,7 +20,7 @@ from configdb_sync.core.sync.diff import LeafChange, diff_documents
 from configdb_sync.errors import SettingsError
 from configdb_sync.operations.status.effective_leaves import Leaf, list_leaves, read_levels, restrict_overrides
 from configdb_sync.operations.status.errors import StatusNotFoundError
-from configdb_sync.operations.status.lists import build_next_page_url, format_marker, paginate
+from configdb_sync.operations.status.lists import any_field_contains, build_next_page_url, format_marker, paginate
 from configdb_sync.operations.status.parameters import DocumentQuery
 from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.operations.status.reader import StatusReader
@@ -90,7 +92,7 @@ def get_layers(reader: StatusReader, environment_id: int, data_source: str, quer
     owner, address = _locate_document(reader, environment_id, data_source, query)
     client = reader.documents.get_client()
     all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
-    if any(leaf.override_level for leaf in all_leaves) and (node := _find_node(reader, address)):
+    if any(leaf.override_level for leaf in all_leaves) and (node := find_node(reader, address.env, address.levels)):
         statuses = reader.documents.list_overrides(environment_id, expiring=None, node=node.id)
         all_leaves = restrict_overrides(all_leaves, [status.key for status in statuses])
     masker = reader.documents.load_masker(address.env, address.levels)
@@ -99,6 +101,8 @@ def get_layers(reader: StatusReader, environment_id: int, data_source: str, quer
     leaves = [(masker.mask_path(leaf.path), leaf) for leaf in all_leaves]
     if query.key:
         leaves = [(key, leaf) for key, leaf in leaves if query.key.casefold() in format_key(key).casefold()]
+    if query.text:
+        leaves = [(key, leaf) for key, leaf in leaves if _has_text(build_leaf_item(leaf, masker), query.text)]
     limit = reader.limits.select_page_size(query.limit, reader.limits.max_page_size)
     page = paginate(leaves, query.marker, limit, lambda item: format_marker(item[0]))
     return LayersView(
@@ -156,6 +160,13 @@ def build_leaf_item(leaf: Leaf, masker: Masker) -> LeafItem:
     )
 
 
+def _has_text(item: LeafItem, text: str) -> bool:
+    values = (value for value in (item.values, item.override, item.effective) if value is not UNSET)
+    return any_field_contains(
+        [format_key(item.key), *(json.dumps(value, ensure_ascii=False) for value in values)], text
+    )
+
+
 def list_version_changes(
     client: ConfigDBClient,
     address: DocumentAddress,
@@ -210,16 +221,20 @@ def _locate_document(
     return owner, reader.documents.resolve(address)
 
 
-def _find_node(reader: StatusReader, address: DocumentAddress) -> Node | None:
+def find_node(reader: StatusReader, environment_id: int, levels: LevelPath) -> Node | None:
     """Return the node that a document belongs to, or None if the document is above the node level."""
-    nodes = reader.load_nodes(address.env).values() if address.levels else ()
-    return next((node for node in nodes if node.levels[-1:] == address.levels[-1:]), None)
+    nodes = reader.load_nodes(environment_id).values() if levels else ()
+    return next((node for node in nodes if node.levels[-1:] == levels[-1:]), None)
 
 
 def _build_document_view(reader: StatusReader, owner: SourceOwner, address: DocumentAddress) -> DataSourceView:
     """Return a data source with its status. If ``address`` refers to a node, the status is that of its file."""
     view = build_data_source_view(owner.tenant, owner.resource)
-    if not view.status_details or owner.resource.is_set_by_driver or (node := _find_node(reader, address)) is None:
+    if (
+        not view.status_details
+        or owner.resource.is_set_by_driver
+        or (node := find_node(reader, address.env, address.levels)) is None
+    ):
         return view
     _, matrix, _ = reader.read_matrix(address.env)
     column = matrix.data_sources.index(view.name)

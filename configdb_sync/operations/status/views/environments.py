@@ -1,7 +1,8 @@
 """The list of environments, each with its status, owners and last run."""
 
+from collections import defaultdict
 from functools import partial
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.core.overrides.tracking.progress import KeyProgress
@@ -17,6 +18,9 @@ from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.representations import Body, Count, SelfLink
 from configdb_sync.tenants.status import StatusName, format_status
 from configdb_sync.tenants.urls import build_next_url, build_url
+
+NO_LIMIT = 1_000_000
+"""A page size that effectively disables pagination, for the lists that must be complete."""
 
 
 class TenantShare(Body, kw_only=True):
@@ -39,7 +43,10 @@ class EnvironmentLinks(Body, kw_only=True):
 
 
 class EnvironmentStatus(Body, kw_only=True):
-    """The status of an environment, with its name in the Fuel UI, its last run and the number of open findings."""
+    """The status of an environment, with its name in the Fuel UI, its last run and the number of open findings.
+
+    ``deleted_tenants`` lists the owners that are marked for deletion. Their data sources keep syncing until the purge.
+    """
 
     environment: Count
     name: str | None
@@ -47,6 +54,7 @@ class EnvironmentStatus(Body, kw_only=True):
     status_details: str | None
     data_source_count: Count
     tenants: list[TenantShare]
+    deleted_tenants: list[str]
     last_run: RunItem | None
     links: EnvironmentLinks
     finding_count: Count
@@ -74,6 +82,15 @@ class EnvironmentPage(Body, kw_only=True):
     environments_next: str | None
 
 
+class Holding(NamedTuple):
+    """The data sources that a tenant owns in an environment. A home tenant also owns new data sources."""
+
+    environment: int
+    name: str | None
+    data_sources: list[str]
+    is_home: bool
+
+
 def list_environments(reader: StatusReader, query: NumberedPageQuery, only_id: int | None = None) -> EnvironmentPage:
     """Return a page of environments with their last runs. Environments removed by ``node forget`` are omitted.
 
@@ -99,6 +116,22 @@ def list_environments(reader: StatusReader, query: NumberedPageQuery, only_id: i
     return EnvironmentPage(
         environments=environments, environments_next=build_next_url("/environments", page.marker, limit=limit)
     )
+
+
+def list_holdings(reader: StatusReader) -> dict[str, list[Holding]]:
+    """Return what each tenant owns, by tenant ID. Tenants that are marked for deletion are included."""
+    holdings = defaultdict(list)
+    page = reader.registry.read(partial(queries.list_environments, marker=None, limit=NO_LIMIT))
+    for environment in page.items:
+        environment_id = environment.environment_id
+        name, owners = (
+            reader.history.runs.get_environment_name(environment_id),
+            reader.registry.read_owners(environment_id),
+        )
+        for tenant_id, holding in (environment.holdings | environment.deleted_holdings).items():
+            sources = sorted(source for source, owner in owners.items() if owner.tenant == tenant_id)
+            holdings[tenant_id].append(Holding(environment_id, name, sources, holding.home))
+    return holdings
 
 
 def _build_environment_status(
@@ -132,6 +165,7 @@ def _build_environment_status(
             )
             for owner_id, holding in environment.holdings.items()
         ],
+        deleted_tenants=list(environment.deleted_holdings),
         last_run=last_run,
         links=EnvironmentLinks(
             matrix=f"{url}/matrix", runs=f"{url}/runs", overrides=f"{url}/overrides", findings=f"{url}/findings"

@@ -1,7 +1,7 @@
 """The changes to an environment's keys."""
 
-from collections.abc import Iterator
-from itertools import dropwhile, islice
+from collections.abc import Callable, Iterator
+from itertools import chain, dropwhile, islice
 
 from configdb_sync.core.inventory.keys import parse_key
 from configdb_sync.core.overrides.model.key_changes import KeyEntry
@@ -13,8 +13,7 @@ from configdb_sync.tenants.queries import build_page
 from configdb_sync.tenants.representations import Body
 lazy from configdb_sync.core.history.entries import iter_change_entries
 
-MAX_RECENT_ENTRIES = 30
-"""The number of entries that the pages about a node and about the overrides show."""
+_MAX_RECENT_ENTRIES = 30
 
 
 class KeyHistoryPage(Body, kw_only=True):
@@ -29,7 +28,7 @@ def list_key_changes(reader: StatusReader, environment_id: int, query: HistoryQu
     reader.check_environment_exists(environment_id)
     marked = (
         (f"{entry.id}.{entry.kind}.{index}", entry)
-        for entries in iter_key_entries(reader, environment_id, query.key)
+        for entries in _iter_key_entries(reader, environment_id, query.key)
         for index, entry in enumerate(entries)
     )
     remaining = islice(dropwhile(lambda item: item[0] != query.marker, marked), 1, None) if query.marker else marked
@@ -41,7 +40,20 @@ def list_key_changes(reader: StatusReader, environment_id: int, query: HistoryQu
     )
 
 
-def iter_key_entries(reader: StatusReader, environment_id: int, key: str | None = None) -> Iterator[list[KeyEntry]]:
+def list_recent_changes(
+    reader: StatusReader, environment_id: int, is_selected: Callable[[KeyEntry], bool]
+) -> list[KeyEntry]:
+    """Return the latest selected key changes, for the pages about a node, a file and the overrides."""
+    entries = chain.from_iterable(_iter_key_entries(reader, environment_id))
+    return list(islice(filter(is_selected, entries), _MAX_RECENT_ENTRIES))
+
+
+def is_override_change(entry: KeyEntry) -> bool:
+    """Return whether an entry changes an override. A rule that only got another owner or reason has not changed."""
+    return bool(entry.applies_to and (entry.nodes or entry.before != entry.after))
+
+
+def _iter_key_entries(reader: StatusReader, environment_id: int, key: str | None = None) -> Iterator[list[KeyEntry]]:
     """Yield the key entries of each change and upload, newest first."""
     with reader.documents.open_view(environment_id) as view:
         uploads = UploadStore(reader.history.database, environment_id)

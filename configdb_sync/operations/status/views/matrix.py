@@ -14,6 +14,7 @@ from configdb_sync.infrastructure.store.sync_states import NodeRow, SyncMatrix
 from configdb_sync.operations.status import overview
 from configdb_sync.operations.status.decision import StatusDecision
 from configdb_sync.operations.status.file_states import (
+    FILE_STATES,
     FileStates,
     compute_file_states,
     count_states,
@@ -61,6 +62,7 @@ class MatrixRow(Body, kw_only=True):
 
     node: str
     fqdn: str | None
+    name: str | None
     roles: tuple[str, ...]
     level: dict[str, str] | None
     statuses: tuple[str | None, ...]
@@ -98,7 +100,7 @@ class MatrixResult:
 
     Attributes:
         view: The response body.
-        is_fresh: Whether all status drivers responded.
+        is_fresh: Whether ConfigDB and all status drivers responded.
         cache_version: Changes whenever the rows may have changed.
     """
 
@@ -114,6 +116,7 @@ class EnvironmentFiles:
     Attributes:
         rows: The rows of the table by node ID, the most urgent first.
         node_states: The combined states of each node's files, in the order of the node IDs.
+        is_fresh: Whether the overrides could be read from ConfigDB.
         cache_version: Changes whenever another field may have changed.
     """
 
@@ -126,6 +129,7 @@ class EnvironmentFiles:
     node_state_counts: dict[str, int]
     deployments: tuple[DeploymentState, ...]
     key_states: Sequence[KeyState] | None
+    is_fresh: bool
     cache_version: object
 
 
@@ -139,7 +143,7 @@ def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) ->
         rows = [
             row
             for row in files.rows.values()
-            if any_field_contains([row.node, row.fqdn], query.node)
+            if any_field_contains([row.node, row.fqdn, row.name, *row.roles], query.node)
             if query.status is None or query.status in {name or "null" for name in row.statuses}
             if query.state is None or query.state in files.node_states[row.node]
         ]
@@ -163,7 +167,7 @@ def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) ->
         nodes=nodes,
         nodes_next=build_next_page_url(environment_id, "matrix", query, next_marker),
     )
-    return MatrixResult(view, is_fresh, (files.cache_version, limit, query))
+    return MatrixResult(view, is_fresh and files.is_fresh, (files.cache_version, limit, query))
 
 
 def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False) -> EnvironmentFiles:
@@ -176,7 +180,7 @@ def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False)
     cache_version = (matrix_version, owners, addresses.levels, progress.cache_version, findings, decision)
 
     def build() -> EnvironmentFiles:
-        states_by_node = compute_file_states(matrix, progress.key_states, findings)
+        states_by_node = compute_file_states(matrix, progress.key_states, findings, decision.unchecked_ids)
         node_states = {row.node: overview.compute_node_states(row, states_by_node[row.node]) for row in matrix.rows}
         nodes: dict[str, Node] = {}
         # The version is None if ConfigDB is unavailable. In that case, the matrix is built without node roles.
@@ -190,6 +194,7 @@ def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False)
             return MatrixRow(
                 node=row.node,
                 fqdn=row.fqdn,
+                name=nodes[row.node].name if row.node in nodes else None,
                 roles=nodes[row.node].roles if row.node in nodes else (),
                 level=None if levels is None else dict(levels),
                 statuses=_list_file_statuses(decision, matrix, row),
@@ -212,6 +217,7 @@ def read_files(reader: StatusReader, environment_id: int, *, wait: bool = False)
             count_states(node_states.values()),
             list_deployments(progress.key_states),
             progress.key_states,
+            progress.cache_version is not None,
             cache_version,
         )
 
@@ -243,8 +249,5 @@ def _list_file_statuses(decision: StatusDecision, matrix: SyncMatrix, row: NodeR
 
 
 def _rank_by_urgency(row: MatrixRow, states: set[State]) -> tuple[bool, ...]:
-    """Return a sort key that lists failed nodes first, then pending, drifted, synced and overridden nodes."""
-    return (
-        *(state not in states for state in (State.FAILED, State.PENDING, State.DRIFTED, State.SYNCED)),
-        not row.overridden,
-    )
+    """Return a sort key that lists the nodes by the urgency of their states, and then the overridden nodes."""
+    return (*(state not in states for state in FILE_STATES if state is not State.CURRENT), not row.overridden)

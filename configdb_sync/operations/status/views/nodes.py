@@ -1,7 +1,6 @@
 """One node with its files, overrides, findings and recent changes, and the lookup of a key on a node."""
 
 from datetime import datetime
-from itertools import chain, islice
 
 import msgspec
 
@@ -16,7 +15,7 @@ from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.file_states import list_deployments
 from configdb_sync.operations.status.parameters import LookupQuery
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.views.history import MAX_RECENT_ENTRIES, iter_key_entries
+from configdb_sync.operations.status.views.history import list_recent_changes
 from configdb_sync.operations.status.views.matrix import MatrixRow, NodeProblemItem, read_files
 from configdb_sync.operations.status.views.overrides import (
     OverrideItem,
@@ -84,8 +83,7 @@ def get_node(reader: StatusReader, environment_id: int, node_id: str) -> NodeVie
     if node is not None:
         statuses = reader.documents.list_overrides(environment_id, expiring=None, node=node_id)
         overrides = [build_override_item(status, owners) for status in statuses if status.nodes]
-        entries = chain.from_iterable(iter_key_entries(reader, environment_id))
-        changes = list(islice((entry for entry in entries if node_id in entry.nodes), MAX_RECENT_ENTRIES))
+        changes = list_recent_changes(reader, environment_id, lambda entry: node_id in entry.nodes)
     findings = [finding for finding in reader.history.findings.list_open(environment_id) if finding.node == node_id]
     edits = overview.list_uploaded_edits(reader.history.findings, environment_id)
     return NodeView(

@@ -3,7 +3,6 @@
 import contextlib
 import json
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import chain, islice
 
 import msgspec
 
@@ -15,7 +14,7 @@ from configdb_sync.errors import NotFoundError
 from configdb_sync.operations.status.lists import any_field_contains, build_next_page_url, format_marker, paginate
 from configdb_sync.operations.status.parameters import OverridesQuery
 from configdb_sync.operations.status.reader import StatusReader
-from configdb_sync.operations.status.views.history import MAX_RECENT_ENTRIES, iter_key_entries
+from configdb_sync.operations.status.views.history import is_override_change, list_recent_changes
 from configdb_sync.operations.status.views.matrix import EnvironmentFiles, read_files
 from configdb_sync.tenants.queries import SourceOwner
 from configdb_sync.tenants.representations import Body, Count
@@ -63,10 +62,7 @@ def list_overrides(reader: StatusReader, environment_id: int, query: OverridesQu
     changes = []
     with contextlib.suppress(NotFoundError):
         statuses = reader.documents.list_overrides(environment_id, expiring=query.expiring or None)
-        entries = chain.from_iterable(iter_key_entries(reader, environment_id))
-        # A rule that only got another owner or reason has not changed.
-        changed = (entry for entry in entries if entry.applies_to and (entry.nodes or entry.before != entry.after))
-        changes = list(islice(changed, MAX_RECENT_ENTRIES))
+        changes = list_recent_changes(reader, environment_id, is_override_change)
     overrides = _filter_overrides(
         (build_override_item(status, owners) for status in statuses),
         query,

@@ -5,10 +5,12 @@ from datetime import datetime
 
 import msgspec
 
+from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.core.sync.report.outputs import ProblemOutput, ReportOutput, UnsafeChangeOutput
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.store.records import load_fqdns
-from configdb_sync.infrastructure.store.runs import StoredRun
+from configdb_sync.infrastructure.store.runs import DONE, StoredRun
 from configdb_sync.operations.status.errors import StatusNotFoundError
 from configdb_sync.operations.status.lists import build_next_page_url
 from configdb_sync.operations.status.reader import StatusReader
@@ -44,6 +46,11 @@ class RunItem(Body, kw_only=True):
     transferred_bytes: Count | None
     digest: str | None
 
+    @property
+    def label(self) -> str:
+        """The outcome for display. A run that only waits for a decision is stored as OK, so that it raises no alert."""
+        return State.WITHHELD if self.outcome == ExitCode.OK.name and self.problem_count else self.outcome
+
 
 class RunPage(Body, kw_only=True):
     """A page of runs, newest first."""
@@ -53,7 +60,7 @@ class RunPage(Body, kw_only=True):
 
 
 class RunNodeItem(Body, kw_only=True):
-    """The result of a run on one node."""
+    """The result of a run on one node. ``outcome`` is ``done``, ``failed`` or ``withheld``."""
 
     node: str
     fqdn: str | None
@@ -102,18 +109,19 @@ def get_run(reader: StatusReader, environment_id: int, run_id: str) -> RunView:
     report = None if stored_report is None else ReportOutput.from_stored(stored_report["json"], environment_id)
     (run_item,) = _build_run_items(reader, [run])
     fqdns_by_node = load_fqdns(reader.history.database, environment_id)
+    node_reports = () if report is None else report.nodes
+    problem_ids = {node.node for node in node_reports if node.problems}
     node_items = [
         RunNodeItem(
             node=node.node,
             fqdn=next(iter(fqdns_by_node.get(node.node, ())), None),
-            outcome=node.outcome,
+            outcome=State.WITHHELD if node.outcome == DONE and node.node in problem_ids else node.outcome,
             uploads=node.uploads,
             writes=node.writes,
             problem_count=node.problems,
         )
         for node in reader.history.runs.list_nodes(run_id)
     ]
-    node_reports = () if report is None else report.nodes
     return RunView(
         **msgspec.structs.asdict(run_item),
         nodes=node_items,

@@ -1,29 +1,28 @@
 // Filter the table while the user types. Without JavaScript, submitting the form does the same. "/" focuses the field.
 (() => {
   const field = document.querySelector("input[data-table]");
-  if (!field) return;
-  const rows = [...document.querySelectorAll(`#${field.dataset.table} tbody tr`)];
-  const searchTexts = rows.map((row) => (row.dataset.search ?? row.cells[0].textContent).toLowerCase());
   const countLabel = document.getElementById("match-count");
-  let timer = 0;
+  if (!field || !countLabel) return;
+  const rows = [...document.querySelectorAll(`#${field.dataset.table} tbody tr`)];
+  const getText = (row) => {
+    // A node's problems are shown and hidden together with the node.
+    if (row.className === "problems") return getText(row.previousElementSibling);
+    const content = field.dataset.table === "matrix" ? row.cells[0] : row;
+    return `${row.dataset.search ?? ""} ${content.textContent}`.toLowerCase();
+  };
+  const searchTexts = rows.map(getText);
   const filterRows = () => {
-    if ("partial" in field.dataset) {
+    if ("partial" in countLabel.dataset) {
       // Hiding rows would suggest that nothing on the other pages matches.
-      if (countLabel) countLabel.textContent = "(press Enter to search all)";
+      countLabel.textContent = "(press Enter to search all)";
       return;
     }
     const query = field.value.toLowerCase();
-    let matchCount = 0;
-    rows.forEach((row, index) => {
-      row.hidden = !searchTexts[index].includes(query);
-      if (!row.hidden && row.className !== "problems") matchCount += 1;
-    });
-    if (countLabel) countLabel.textContent = `${matchCount} shown`;
+    rows.forEach((row, index) => (row.hidden = !searchTexts[index].includes(query)));
+    countLabel.textContent = `${rows.filter((row) => !row.hidden && row.className !== "problems").length} shown`;
+    document.dispatchEvent(new Event("filtered"));
   };
-  field.addEventListener("input", () => {
-    clearTimeout(timer);
-    timer = setTimeout(filterRows, 120);
-  });
+  field.addEventListener("input", filterRows);
   document.addEventListener("keydown", (event) => {
     if (event.key === "/" && !/^(INPUT|SELECT|TEXTAREA)$/.test(document.activeElement.tagName)) {
       event.preventDefault();
@@ -39,11 +38,13 @@
   const setTabStop = (link) => {
     if (currentLink) currentLink.tabIndex = -1;
     currentLink = link;
-    currentLink.tabIndex = 0;
+    if (currentLink) currentLink.tabIndex = 0;
   };
   const links = body.querySelectorAll("a");
   for (const link of links) link.tabIndex = -1;
-  if (links.length) setTabStop(links[0]);
+  const resetTabStop = () => setTabStop(body.querySelector("tr:not([hidden]) a"));
+  resetTabStop();
+  document.addEventListener("filtered", resetTabStop);
   body.addEventListener("focusin", (event) => {
     if (event.target.matches("a")) setTabStop(event.target);
   });
@@ -64,14 +65,32 @@
     cell?.querySelector("a")?.focus();
   });
 })();
-// Reload live pages periodically. Postpone the reload while the tab is hidden or the user is interacting with it.
+// Reload live pages periodically, keeping the typed text and the focus. Wait while the user is typing or reading.
 (() => {
   const seconds = document.body.dataset.refreshSeconds;
   if (!seconds) return;
-  const isInUse = () =>
-    document.querySelector(":focus-visible, details[open]") ||
-    !getSelection().isCollapsed ||
-    [...document.querySelectorAll("input")].some((field) => field.value !== field.defaultValue);
-  const reloadIfIdle = () => (document.hidden || isInUse() ? setTimeout(reloadIfIdle, 1000) : location.reload());
+  const fields = [...document.querySelectorAll("input, select")];
+  const identify = (element) => element.id || element.getAttribute("href") || element.name || element.textContent;
+  if (history.state) {
+    const { values, focus } = history.state;
+    history.replaceState(null, "");
+    fields.forEach((field, index) => {
+      if (field.value === values[index]) return;
+      field.value = values[index];
+      field.dispatchEvent(new Event("input"));
+    });
+    const controls = [...document.querySelectorAll("a, input, select, button, summary")];
+    controls.find((control) => identify(control) === focus)?.focus({ preventScroll: true });
+  }
+  let isTyping = false;
+  document.addEventListener("keydown", () => (isTyping = true));
+  const reloadIfIdle = () => {
+    const isInUse = isTyping || document.querySelector("details[open]") || getSelection().toString();
+    isTyping = false;
+    if (document.hidden || isInUse) return setTimeout(reloadIfIdle, 3000);
+    const focus = document.activeElement === document.body ? null : identify(document.activeElement);
+    history.replaceState({ values: fields.map((field) => field.value), focus }, "");
+    location.reload();
+  };
   setTimeout(reloadIfIdle, seconds * 1000);
 })();
