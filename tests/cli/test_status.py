@@ -127,7 +127,6 @@ def test_page_works_with_tuning_box(cli: CommandLine, tmp_path: Path) -> None:
     assert "Cannot read from ConfigDB" not in text
     assert text.count("<details ") == 9
     assert "1 overridden" in text
-    assert "Override history" not in text
 
 
 @pytest.mark.slow

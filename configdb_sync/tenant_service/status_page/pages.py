@@ -131,10 +131,12 @@ def render_error(
     }
     # Only an authorized request has menus.
     if match and error.status in {400, 404} and _NAVIGATION_KEY in environ and (query := get_target(environ).query):
-        _, _, subpage = match.template.partition("{environment}/")
-        if match.environment is not None and not subpage.startswith("nodes/"):
-            form = subpage.partition("/")[0] or "nodes"
-            variables |= {"form": form, "query": defaultdict(str, parse_qsl(query)), "page_url": match.build_url()}
+        form = match.template.removeprefix(f"{ROOT_URL}/environments/{{environment}}").split("/{")[0].strip("/")
+        variables |= {
+            "form": form or "matrix",
+            "query": defaultdict(str, parse_qsl(query)),
+            "page_url": match.build_url(),
+        }
     return html_response(html.render("error.html", **variables), error.status, error.headers)
 
 

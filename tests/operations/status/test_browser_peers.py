@@ -95,25 +95,30 @@ def test_page_follows_nailguns_states(chrome: Chrome, cli: CommandLine, tmp_path
         fuel.env.overrides.set("workers", 9, node=2)
         fuel.cloud.sync()
         text = read_after_check()
-        assert ("1 not deployed yet" in text, "configdb-sync deploy --env 5" in text) == (True, True)
-        with fuel.engine.hold():
-            fuel.engine.deploy_changes(force=True)
-            text = read_after_check("status")  # The watcher skips an environment during a deployment.
-            assert ("1 being deployed" in text, "configdb-sync deploy" in text) == (True, False)
-        fuel.engine.advance()
+        assert ("1 not deployed yet" in text, "configdb-sync deploy --env 5" in text) == (True, True), text
+        texts = []
+        # The watcher skips an environment during a deployment.
+        fuel.engine.actions["logging"] = lambda _: texts.append(read_after_check("status"))
+        fuel.engine.deploy_changes(force=True)
+        text = texts[0]
+        assert ("1 being deployed" in text, "configdb-sync deploy" in text) == (True, False), text
         assert "2 current" in read_after_check()
 
         fuel.env.overrides.set("workers", 8, node=2)
         fuel.cloud.sync()
         fuel.nailgun.set_plugin(is_enabled=False)
         text = read_after_check()
-        assert ("ERROR the plugin is disabled" in text, "configdb-sync deploy" in text) == (True, False)
+        assert ("the plugin is disabled; tick" in text, "configdb-sync deploy" in text) == (True, False), text
         fuel.nailgun.set_plugin(is_enabled=True)
 
         fuel.nailgun.get_node("1")["online"] = False
         fuel.cloud.remove_node(1)
         text = read_after_check()
-        assert ("node 1: could not be checked" in text, "1 unknown" in text, "1 current" in text) == (True, True, False)
+        assert ("node 1: could not be checked" in text, "1 unknown" in text, "1 current" in text) == (
+            True,
+            True,
+            False,
+        ), text
         fuel.nailgun.cluster["id"] += 1
         fuel.nailgun.nodes.clear()
         fuel.cloud.remove_node(2)

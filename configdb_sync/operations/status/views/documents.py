@@ -4,6 +4,8 @@ import json
 import re
 from collections.abc import Sequence
 from datetime import datetime
+from functools import partial
+from itertools import pairwise
 
 import msgspec
 from msgspec import UNSET
@@ -13,7 +15,6 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.configdb.client.changes import list_versions, read_version
-from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress, DocumentVersion
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.sync.diff import LeafChange, diff_documents
@@ -25,7 +26,7 @@ from configdb_sync.operations.status.parameters import DocumentQuery
 from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.tenants.parameters import parse_level
-from configdb_sync.tenants.queries import Page, SourceOwner, build_document_address, build_page
+from configdb_sync.tenants.queries import SourceOwner, build_document_address, build_page
 from configdb_sync.tenants.representations import Body, Count, DataSourceView, build_data_source_view
 from configdb_sync.tenants.status import format_status
 from configdb_sync.tenants.urls import quote_path
@@ -126,19 +127,24 @@ def get_history(reader: StatusReader, environment_id: int, data_source: str, que
     client = reader.documents.get_client()
     if not client.keeps_versions:
         raise StatusNotFoundError(f"{client.get_capabilities().server_name} does not store document versions")
-    page = list_version_changes(
-        client,
-        address,
-        query.kind,
-        masker=reader.documents.load_masker(address.env, address.levels),
-        before_version=None if query.marker is None else int(query.marker),
-        limit=reader.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE),
-    )
+    masker = reader.documents.load_masker(address.env, address.levels)
+    read = partial(read_version, client, address, query.kind)
+    versions = list_versions(client, address, query.kind)
+    if versions:
+        masker = masker.with_keys_of_copies(read(versions[0].number))
+    versions = [version for version in versions if query.marker is None or version.number < int(query.marker)]
+    limit = reader.limits.select_page_size(query.limit, _VERSIONS_PER_PAGE)
+    page = build_page(versions, limit, lambda version: str(version.number))
+    # Read one extra version, because the last version on the page is compared with its predecessor.
+    contents = [read(version.number) for version in versions[: limit + 1]]
+    if versions and versions[-1].number == 1:
+        contents.append({})
+    changes = (diff_documents(before, after, masker) for after, before in pairwise(contents))
     return HistoryView(
         **msgspec.structs.asdict(_build_document_view(reader, owner, address)),
         level=dict(address.levels),
         kind=query.kind,
-        versions=list(page.items),
+        versions=[_build_version_item(version, next(changes, None)) for version in page.items],
         versions_next=build_next_page_url(environment_id, f"resources/{quote_path(data_source)}", query, page.marker),
     )
 
@@ -165,36 +171,6 @@ def _has_text(item: LeafItem, text: str) -> bool:
     return any_field_contains(
         [format_key(item.key), *(json.dumps(value, ensure_ascii=False) for value in values)], text
     )
-
-
-def list_version_changes(
-    client: ConfigDBClient,
-    address: DocumentAddress,
-    kind: str,
-    *,
-    masker: Masker,
-    before_version: int | None,
-    limit: int,
-) -> Page[VersionItem]:
-    """Return a page of a document's versions with their changes, newest first, starting below ``before_version``.
-
-    Raises ``ConfigDBError``.
-    """
-    versions = list_versions(client, address, kind)
-    if versions:
-        masker = masker.with_keys_of_copies(read_version(client, address, kind, versions[0].number))
-    versions = [version for version in versions if before_version is None or version.number < before_version]
-    # Read one extra version, because the last version on the page is compared with its predecessor.
-    contents = [read_version(client, address, kind, version.number) for version in versions[: limit + 1]]
-    page = build_page(versions, limit, lambda version: str(version.number))
-    items = []
-    for index, version in enumerate(page.items):
-        has_previous = index + 1 < len(contents)
-        changes = None
-        if has_previous or version.number == 1:
-            changes = diff_documents(contents[index + 1] if has_previous else {}, contents[index], masker)
-        items.append(_build_version_item(version, changes))
-    return Page(items, page.marker)
 
 
 def _build_version_item(version: DocumentVersion, changes: Sequence[LeafChange] | None) -> VersionItem:
