@@ -4,10 +4,10 @@ from dataclasses import dataclass, field
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import Clock, SystemClock
+from configdb_sync.operations.status.configdb_probe import ConfigDBProbe
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service.metrics import RequestMetrics
 from configdb_sync.tenant_service.sign_in import SignIn
-from configdb_sync.tenant_service.status_page.probe import ConfigDBProbe
 from configdb_sync.tenants.outbox_worker import OutboxWorker
 from configdb_sync.tenants.parameters import PageLimits
 from configdb_sync.tenants.paths import ResourcePath

@@ -250,7 +250,7 @@ def test_status_and_page_name_both_choices_for_drift(cloud: Cloud, tmp_path: Pat
     cloud.cli("watch")
     assert describe_drift_choices(5) in cloud.cli("status").err
     text = re.sub("<[^>]+>", "", render_page(cloud, tmp_path))
-    assert "To accept the edits:configdb-sync sync --env 5To undo the edits:configdb-sync node restore --env 5" in text
+    assert describe_drift_choices(5).replace("`", "") in text
 
 
 def test_key_file_and_node_have_one_label(cloud: Cloud, tmp_path: Path) -> None:

@@ -7,6 +7,7 @@ from concurrent.futures import Future
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.threads import start_thread
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.model import Component
 from configdb_sync.errors import UnavailableError
 
 DEADLINE_SECONDS = 5.0
@@ -17,7 +18,7 @@ class ConfigDBProbe:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._request: tuple[Future[object], float] | None = None
+        self._request: tuple[Future[list[Component]], float] | None = None
 
     def guard(self, get_client: Callable[[], ConfigDBClient], clock: Clock) -> Callable[[], ConfigDBClient]:
         """Start the request, and return a ``get_client`` that raises ``ConfigDBError`` unless it succeeds in time."""
