@@ -75,6 +75,7 @@ WRITERS: dict[str, Callable[[Cloud, str], object]] = {
 }
 
 
+@pytest.mark.sample("rule-sqlite", "fuel-sqlite", "raw-postgresql")
 @pytest.mark.parametrize(
     ("writer", "server"), [*((name, "sqlite") for name in WRITERS), ("rule", "tuning-box"), ("raw", "postgresql")]
 )
@@ -132,6 +133,7 @@ def test_nothing_is_erased_until_the_nodes_have_the_new_password(cloud: Cloud, o
     assert [nova["db_password"] for nova in cloud.read_key("nova")] == ["old", "old"]
 
 
+@pytest.mark.sample("7341", "Tq7Tq7Tq7")
 @pytest.mark.parametrize("old", [7341, "Tq7", "Tq7" * 400, ["Tq7-item"]], ids=lambda value: str(value)[:9])
 def test_a_value_that_was_not_masked_leaves_the_history_and_the_reports(cloud: Cloud, old: object) -> None:
     deploy(cloud, pin=old)

@@ -66,6 +66,7 @@ def test_rules_fuel_and_edits_are_listed_alike_everywhere(cloud: Cloud) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sample("sqlite")
 @pytest.mark.parametrize("server", ["sqlite", "tuning-box"])
 def test_an_old_change_keeps_its_values(cloud: Cloud) -> None:
     rules = cloud.env.overrides

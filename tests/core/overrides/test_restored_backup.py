@@ -107,6 +107,7 @@ CHANGES: dict[str, Callable[[Any], object]] = {
 
 
 @pytest.mark.slow
+@pytest.mark.sample("*-node-False", "changed-*", "removed-configdb-*", "option changed-configdb-*")
 @pytest.mark.parametrize(("choice", "syncs_first"), [("node", True), ("node", False), ("configdb", False)])
 @pytest.mark.parametrize("change", CHANGES)
 def test_any_newer_override_is_kept_until_the_operator_chooses(
@@ -133,6 +134,7 @@ def test_any_newer_override_is_kept_until_the_operator_chooses(
 
 
 @pytest.mark.slow
+@pytest.mark.sample("*-node*", "changed-configdb*")
 @pytest.mark.parametrize("choice", ["node", "configdb"])
 @pytest.mark.parametrize("change", ["changed", "removed", "added", "option changed", "new key", "leaf of a mapping"])
 def test_new_and_unread_nodes_get_what_the_others_keep(cloud: Cloud, change: str, choice: str) -> None:
