@@ -40,12 +40,15 @@ WORKER_GROUPS = {
         "tests/cli/test_doctor_bus.py",
         "tests/fuel/nodes/test_hiera_backend.py",
         "tests/fuel/nodes/test_services.py",
+        "tests/isolation/test_logs.py",
         "tests/tooling/test_acceptance.py",
     ),
     "machines": (
+        "tests/core/deploy/test_life_cycle_machine.py",
         "tests/core/deploy/test_rollout_machine.py",
         "tests/core/overrides/test_deployment_machine.py",
         "tests/core/overrides/test_machine.py",
+        "tests/core/overrides/test_raw_front_end_machine.py",
         "tests/core/sync/test_scale_out.py",
     ),
 }
