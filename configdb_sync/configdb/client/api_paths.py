@@ -4,12 +4,9 @@ import re
 from collections.abc import Mapping
 from urllib.parse import quote, unquote, urlsplit, urlunsplit
 
-from configdb_sync.basics.common.names import MAX_NAME_LENGTH, RENDERED_HEADER, LevelPath
+from configdb_sync.basics.common.names import MAX_NAME_LENGTH, LevelPath
 from configdb_sync.configdb.client.model import ChangeAuthor
 from configdb_sync.errors import SettingsError
-
-WHOLE_DOCUMENT_HEADERS = {RENDERED_HEADER: "include"}
-"""Headers that make the embedded server include the blocks rendered from rules, which it hides from other tools."""
 
 _NAME_HINT = f"use 1 to {MAX_NAME_LENGTH} characters, excluding / and NUL"
 

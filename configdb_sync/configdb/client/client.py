@@ -387,11 +387,7 @@ class ConfigDBClient(BaseClient):
             "PUT",
             api_paths.build_document_path(env_id, levels, definition_id, kind),
             body,
-            headers={
-                **headers,
-                **api_paths.WHOLE_DOCUMENT_HEADERS,
-                **api_paths.build_author_headers(ChangeAuthor(comment=comment)),
-            },
+            headers={**headers, **api_paths.build_author_headers(ChangeAuthor(comment=comment))},
             idempotent=True,
             retry_on_conflict=True,
             is_applied=is_stored,

@@ -4,9 +4,10 @@ import re
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import Json, hash_document
-from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.names import RENDERED_HEADER, LevelPath
 from configdb_sync.configdb.client import api_paths
 from configdb_sync.configdb.client.capabilities import EMBEDDED, TUNING_BOX_0_1, TUNING_BOX_MASTER, Capabilities
 from configdb_sync.configdb.client.model import (
@@ -100,21 +101,20 @@ class BaseClient:
         If the response comes from the embedded ConfigDB server, that server's known capabilities are cached.
         ``get_capabilities`` then does not need to send a request.
         """
-        response = self._session.call(call)
+        # Without this header, the embedded server hides the rendered blocks and refuses to move or delete data sources.
+        response = self._session.call(replace(call, headers={**call.headers, RENDERED_HEADER: "include"}))
         if _is_embedded_server(response):
             self._capabilities = EMBEDDED
         return response
 
     def _get[T](self, path: str, response_type: type[T], *, retry_on_conflict: bool = False) -> T:
         """GET a path and convert the response to ``response_type``."""
-        call = ApiCall(
-            "GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=retry_on_conflict
-        )
+        call = ApiCall("GET", path, idempotent=True, retry_on_conflict=retry_on_conflict)
         return self._convert_response(call, self._call(call), response_type)
 
     def _get_document(self, path: str, loads: Callable[[bytes], Json]) -> tuple[dict[str, Json], str | None]:
         """GET a document and parse it with ``loads``. Return the document and its ETag, if any."""
-        call = ApiCall("GET", path, headers=api_paths.WHOLE_DOCUMENT_HEADERS, idempotent=True, retry_on_conflict=True)
+        call = ApiCall("GET", path, idempotent=True, retry_on_conflict=True)
         response = self._call(call)
         document = self._session.parse_response(call, response, parse_document, loads)
         etag = response.headers.get("etag")

@@ -12,7 +12,7 @@ from configdb_sync.api.wiring.server_hooks import SessionHooks
 from configdb_sync.configdb.server.app import create_app
 from tests.support.cloud import Cloud
 from tests.support.configdb_server import Api
-from tests.support.nailgun import create_nailgun, serve_in_process
+from tests.support.nailgun import create_nailgun, run_wsgi_server, serve_in_process
 
 pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite"])]
 
@@ -82,6 +82,15 @@ def test_no_request_can_remove_what_the_overrides_depend_on(cloud: Cloud, api: A
         assert api.put(f"{ENV}/{path}", {}).status_code == 409
     assert [api.get(path).json for path in ("/components", "/environments")] == catalog
     assert_deployment_keeps_the_rule(cloud)
+
+
+def test_own_commands_move_and_purge_data_sources_over_http(cloud: Cloud, api: Api) -> None:
+    with run_wsgi_server(api.application, None) as port:
+        cloud.settings["configdb"] = f"http://127.0.0.1:{port}"
+        for command in ("create blue", "move admin blue --env 5", "delete blue --retention 0", "purge"):
+            result = cloud.cli("tenant", *command.split())
+            assert result.code == 0, result.out + result.err
+    assert "astute" not in api.get("/resource_definitions").text
 
 
 def test_an_environment_can_be_deleted_as_the_refusal_says(cloud: Cloud, api: Api) -> None:
