@@ -299,3 +299,22 @@ def test_a_master_without_the_plugins_state_stops_the_deployment_until_it_is_res
     assert read_passwords(cloud) == {"monday"}
     assert new_master.cli("sync", "--accept-configdb").code == 0
     assert read_files(cloud) == files
+
+
+@pytest.mark.slow
+def test_a_master_without_any_backup_keeps_a_password_by_following_the_advice(cloud: Cloud) -> None:
+    for node_id in (1, 2):
+        cloud.write(node_id, "globals", {"verbose": False, "nova": cloud.read(node_id)["nova"]})
+    cloud.sync()
+    cloud.env.overrides.set(PASSWORD, "monday", all_nodes=True)
+    cloud.sync()
+    new_master = cloud.add_master()
+    del new_master.settings["configdb_database"]
+    for node_id in (1, 2):
+        cloud.rewrite(node_id)
+    advice = new_master.cli("sync", "--stage", "pre", "--from", cloud.root).out
+    assert "--accept-node` and set the overrides again" in advice
+    assert new_master.cli("sync", "--accept-node").code == 0
+    new_master.env.overrides.set(PASSWORD, "monday", all_nodes=True)
+    deploy(new_master, 1, 2)
+    assert read_passwords(cloud) == {"monday"}

@@ -278,7 +278,7 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
 
     Neither the sync records nor ConfigDB have the original values, so the user must choose a replacement:
 
-    - With ``--accept-node``, the file's current values become the base values. This makes the overrides permanent.
+    - With ``--accept-node``, the file's current values become the base values, until Fuel rewrites the file.
     - With ``node restore`` or ``--accept-configdb``, the overrides are replaced with Fuel's values.
 
     Raises ``AmbiguousError`` if the user chose neither, or if a required value from Fuel is unavailable.
@@ -304,8 +304,9 @@ def remove_unrecorded_overrides(source: SourceDocument, options: RunOptions, mas
         if is_restore
         else (
             "run `configdb-sync admin restore FILE --replace` with the plugin's own backup, which Fuel's backup does"
-            f" not include. Without one, make the overrides permanent with {command}, or get Fuel's values back from"
-            f" Nailgun with `configdb-sync node restore --env {options.environment}`"
+            f" not include. Without one, keep the file's values with {command} and set the overrides again before you"
+            " deploy, or get Fuel's values back from Nailgun with"
+            f" `configdb-sync node restore --env {options.environment}`"
         )
     )
     raise AmbiguousError(
