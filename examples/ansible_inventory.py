@@ -38,7 +38,7 @@ def fetch_nodes(directory: Path, environment: str, keys: list[str]) -> Iterator[
             timeout=120,
         )
         if not response.ok:
-            sys.exit(response.text)
+            sys.exit(f"cannot read the nodes of environment {environment!r} (CONFIGDB_ENV): {response.text}")
         page = response.json()
         for warning in page["warnings"]:
             sys.stderr.write(f"{warning['message']}\n")
@@ -54,7 +54,8 @@ def to_identifiers(names: Iterable[str], prefix: str = "") -> dict[str, str]:
         if identifier in RESERVED_GROUPS:
             sys.exit(f"the role {name} would become the reserved group {identifier}; rename it in this script")
         if (other := names_by_identifier.setdefault(identifier, name)) != name:
-            sys.exit(f"{other} and {name} would both be named {identifier}; leave one out, or ask for a parent key")
+            fix = "leave one out, or ask for a parent key" if prefix else "rename one of the roles in this script"
+            sys.exit(f"{other} and {name} would both be named {identifier}; {fix}")
     return {name: identifier for identifier, name in names_by_identifier.items()}
 
 

@@ -720,7 +720,7 @@ def check_playbook(directory: Path, program: Path, guide: str) -> None:
 )
 def test_ansible_group_is_valid_and_unambiguous(roles: list[str], expected: list[str] | None) -> None:
     to_identifiers = runpy.run_path(str(ROOT / "examples/ansible_inventory.py"))["to_identifiers"]
-    with nullcontext() if expected else pytest.raises(SystemExit, match=roles[0]):
+    with nullcontext() if expected else pytest.raises(SystemExit, match=f"{roles[0]}.*; rename "):
         assert list(to_identifiers(roles).values()) == expected
 
 
