@@ -302,8 +302,9 @@ def _find_unwritten_overrides(plan: Plan, keys_by_file: Mapping[tuple[str, str],
     undecided_files = {
         (error.node, error.data_source) for error in plan.problems if isinstance(error, UnknownOriginError)
     }
+    withheld_files = {(node.node, change.data_source) for node in plan.nodes for change in node.unsafe_changes}
     for file, keys in keys_by_file.items():
-        if file in undecided_files and file not in changes:
+        if file in withheld_files or (file in undecided_files and file not in changes):
             continue  # A sync would not help.
         text = f"waiting for a sync: {abbreviate_names(keys)}"
         lines = _format_changes(changes[file].file_changes if file in changes else ())

@@ -126,10 +126,10 @@ def compute_file_states(
 ) -> dict[str, FileStates]:
     """Return the states of each node's files by node ID, given the states of the keys and the open findings.
 
-    The files of the nodes in ``unchecked_ids`` are never current.
+    The files of the nodes in ``unchecked_ids`` are unknown, in addition to their other states.
     """
     known_states: dict[tuple[str | None, str | None], set[State]] = defaultdict(set)
-    unknown_ids = set(unchecked_ids)
+    unknown_ids: set[str] = set()
     for key in key_states or ():
         if key.state is State.MISSING:
             unknown_ids.add(key.node)
@@ -142,6 +142,8 @@ def compute_file_states(
 
     def compute_states(node_id: str, source: str, status: SyncState | None) -> tuple[State, ...]:
         all_states = {*known_states.get((node_id, source), ()), _STATES_BY_RESULT.get(status)}
+        if status is not None and node_id in unchecked_ids:
+            all_states.add(State.UNKNOWN)
         states = tuple(state for state in FILE_STATES if state in all_states)
         if states or status is None:  # An override may be pending for a file that does not exist yet.
             return states

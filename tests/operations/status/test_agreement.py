@@ -18,6 +18,7 @@ from configdb_sync.operations.status.file_states import FILE_STATES
 from tests.support import processes
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
+from tests.support.nailgun import create_nailgun, serve_in_process
 from tests.support.pages import assert_page_agrees, find_texts, list_commands, list_tags, open_pages, to_text
 
 pytestmark = pytest.mark.slow
@@ -177,3 +178,29 @@ def test_mistyped_field_shows_the_form_again(cloud: Cloud) -> None:
             (message,) = find_texts(r'role="alert">(.*?)</p>', page)
             assert "regex" not in message
         assert "<form" not in read_page(f"{URL}/resources/never", 404)
+
+
+def test_withheld_file_with_an_override_is_not_sent_to_a_sync(cloud: Cloud) -> None:
+    cloud.env.overrides.set("a", 7, node=2)
+    cloud.write(2, SOURCE, {"a": 1})
+    cloud.cli("watch")
+    with open_pages(cloud) as read_page:
+        file_page, findings = read_page(f"{URL}/resources/{SOURCE}?level=nodes=2"), read_page(f"{URL}/findings")
+        node_files = read_page(f"{URL}/nodes/2").partition("<h2>Files")[2]
+    for page in (file_page, findings, node_files):
+        assert "withheld" in page
+        assert "configdb-sync sync --env 5 --node 2" not in list_commands(page)
+
+
+def test_node_that_could_not_be_checked_says_so_next_to_its_other_states(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 9, node=2)
+    nailgun = create_nailgun("9.2", 5, {1: ["primary-controller"], 2: ["compute"]})
+    with serve_in_process(nailgun) as url:
+        cloud.settings["nailgun"] = url
+        cloud.sync()
+        nailgun.get_node("2")["online"] = False
+        cloud.cli("watch")
+        with open_pages(cloud) as read_page:
+            files = find_texts(r'"State">(.*?)</td>', read_page(f"{URL}/nodes/2").partition("<h2>Files")[2])
+    assert any("not deployed yet" in states for states in files)
+    assert all("could not be checked" in states for states in files), files

@@ -143,6 +143,14 @@ def test_filter_keeps_the_rows_that_contain_a_value_or_a_name(
     assert len(list_visible_rows(signed_in_browser)) == len(rows), "the server must find the same rows"
 
 
+def test_filter_finds_a_character_that_is_shown_as_an_escape_sequence(signed_in_browser: Chrome, base_url: str) -> None:
+    signed_in_browser.get(base_url + GLOBALS)
+    signed_in_browser.find_element(By.ID, "text").send_keys("\u202eabc")
+    rows = list_visible_rows(signed_in_browser)
+    assert rows
+    assert all("\\u202eabc" in row for row in rows)
+
+
 def refresh_after_typing(driver: Chrome) -> None:
     assert driver.execute_script("return heldRefresh()") == "held", "a reload would lose keystrokes"
     driver.execute_script("window.isOld = true; heldRefresh()")

@@ -10,7 +10,9 @@
     const content = field.dataset.table === "matrix" ? row.cells[0] : row;
     return `${row.dataset.search ?? ""} ${content.textContent}`.toLowerCase();
   };
-  const searchTexts = rows.map(getText);
+  // The page shows a character such as a no-break space as an escape sequence, but users paste the character itself.
+  const unescape = (text) => text.replace(/\\u([0-9a-f]{4})/g, (_, code) => String.fromCharCode(parseInt(code, 16)));
+  const searchTexts = rows.map(getText).map((text) => `${text}\n${unescape(text)}`);
   const filterRows = () => {
     if ("partial" in countLabel.dataset) {
       // Hiding rows would suggest that nothing on the other pages matches.
