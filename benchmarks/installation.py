@@ -56,7 +56,7 @@ class Installation:
         """Create the overrides file ``NAME.json``."""
         (self.directory / f"{name}.json").write_text(json.dumps({"version": 1, "name": name, "overrides": entries}))
 
-    def _start(self, *command: str, **options: object) -> subprocess.Popen[str]:
+    def _start(self, *command: str, **options: Any) -> subprocess.Popen[str]:
         environ = os.environ | {
             "PYTHONPATH": str(self.source),
             "CONFIGDB_SYNC_STATE": str(self.directory / "state"),
@@ -75,6 +75,7 @@ class Installation:
 
     def _run(self, case: Case, *command: str) -> float:
         with self._start(*command, stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT) as process:
+            assert process.stdout
             output = process.stdout.read()
             _, status, usage = os.wait4(process.pid, 0)
             process.returncode = os.waitstatus_to_exitcode(status)
@@ -89,7 +90,8 @@ class Installation:
         """Run ``serve NAME`` with one worker."""
         with self._start(*CLI, "serve", name, "--workers", "1", *options) as process, requests.Session() as session:
             try:
-                url = re.search(r"http://127\.0\.0\.1:\d+", process.stdout.readline())[0]
+                assert process.stdout
+                url, *_ = re.findall(r"http://127\.0\.0\.1:\d+", process.stdout.readline())
                 session.trust_env = False
                 session.headers["X-Auth-Token"] = (self.directory / f"state/{name}.token").read_text().strip()
                 yield Service(url, session, process.pid, self.variables)
@@ -137,4 +139,4 @@ class Service:
     def _read_cpu_seconds(self) -> float:
         workers = Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split()
         # This is how Linux numbers a process's CPU clock. Unlike /proc, the clock is not rounded to 10 ms.
-        return sum(time.clock_gettime(~int(pid) << 3 | 2) for pid in (self.pid, *workers))
+        return sum(time.clock_gettime(~pid << 3 | 2) for pid in (self.pid, *map(int, workers)))

@@ -461,7 +461,7 @@ class TestNewNodes:
     def test_interrupted_batch_is_not_hidden_behind_new_nodes(self, fuel: FuelCloud) -> None:
         fuel.env.overrides.set(NEW_KEY, "long", node=4)
         interrupt_after(fuel, "ensure_options")
-        with mock.patch("configdb_sync.api.wiring.rollout.lock_rollout") as lock_rollout:
+        with mock.patch("configdb_sync.api.wiring.tracking.lock_rollout") as lock_rollout:
             self.install(fuel, 6)
         assert (lock_rollout.called, "6" in fuel.list_remaining()) == (False, True)
         fuel.deploy()
