@@ -186,8 +186,8 @@ def test_withheld_file_with_an_override_is_not_sent_to_a_sync(cloud: Cloud) -> N
     cloud.cli("watch")
     with open_pages(cloud) as read_page:
         file_page, findings = read_page(f"{URL}/resources/{SOURCE}?level=nodes=2"), read_page(f"{URL}/findings")
-        node_files = read_page(f"{URL}/nodes/2").partition("<h2>Files")[2]
-    for page in (file_page, findings, node_files):
+        node_page = read_page(f"{URL}/nodes/2")
+    for page in (file_page, findings, node_page):
         assert "withheld" in page
         assert "configdb-sync sync --env 5 --node 2" not in list_commands(page)
 
