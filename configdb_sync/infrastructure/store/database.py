@@ -12,7 +12,7 @@ import copy
 import functools
 import itertools
 import weakref
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
@@ -22,6 +22,7 @@ from sqlalchemy import Connection
 from sqlalchemy.dialects import sqlite
 from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
+from sqlalchemy.pool import ConnectionPoolEntry
 lazy from sqlalchemy.dialects import postgresql
 
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_request_id
@@ -172,6 +173,7 @@ class Database:
                 isolation_level="REPEATABLE READ", postgresql_readonly=True
             )
         self._open_handles = weakref.WeakSet([self])
+        sa.event.listen(self._engine, "checkin", functools.partial(_close_if_unused, self._open_handles))
         _DATABASES.add(self)
 
     @property
@@ -187,7 +189,7 @@ class Database:
         return handle
 
     def close(self) -> None:
-        """Close the idle connections, unless another handle still shares them."""
+        """Close the connections, unless another handle still shares them. A busy one is closed when its call ends."""
         self._open_handles.discard(self)
         if not self.is_open:
             self._engine.dispose()
@@ -360,6 +362,12 @@ class Database:
             f"{self.description} {url} is unavailable",
             hint="check that the database is reachable, and is not locked",
         )
+
+
+def _close_if_unused(handles: Collection[Database], _connection: object, entry: ConnectionPoolEntry) -> None:
+    # A background thread may outlive the last handle, and its connection would then stay open in a discarded pool.
+    if not handles:
+        entry.close()
 
 
 _DATABASES: weakref.WeakSet[Database] = weakref.WeakSet()
