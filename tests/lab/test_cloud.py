@@ -151,6 +151,7 @@ def test_tour_shows_a_sync_a_rollout_a_rollback_and_a_revert(host_etc: Path) -> 
     assert not lab.directory.exists()
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("short_observation")
 def test_suggested_commands_work_and_ctrl_c_cleans_up(host_etc: Path) -> None:
     with start_lab(host_etc) as lab:

@@ -130,6 +130,7 @@ def assert_files_are_original(cloud: Cloud) -> None:
 
 @both_servers
 @both_levels
+@pytest.mark.sample("*-sqlite", "partial-node-*", "copied-environment-*")
 @pytest.mark.parametrize("block", [{"user": "ops"}, OPS], ids=["partial", "copied"])
 def test_siblings_survive_and_follow_fuel(tool: Tool, node_id: int | None, block: dict[str, Any]) -> None:
     tool.put(node_id, {"rabbit": block})
@@ -153,6 +154,7 @@ def test_siblings_of_config_override_follow_fuel(tool: Tool) -> None:
 
 
 @both_servers
+@pytest.mark.sample("*-sqlite", "copied-*")
 @pytest.mark.parametrize("block", [{"user": "ops"}, OPS | {"password": "from-rule"}], ids=["partial", "copied"])
 def test_password_of_a_rule_passes_a_raw_override_of_the_node(tool: Tool, block: dict[str, Any]) -> None:
     tool.cloud.env.overrides.set("rabbit.password", "from-rule", all_nodes=True)
@@ -196,6 +198,7 @@ def test_mapping_in_a_rule_drops_keys_only_on_request(tool: Tool, front_end: str
 
 @both_servers
 @both_levels
+@pytest.mark.sample("*-sqlite", "environment-*")
 def test_siblings_come_from_a_lower_file(tool: Tool, node_id: int | None) -> None:
     tool.put(node_id, {"rabbit": OPS}, source="override/node")
     change_rabbit_in_fuel(tool.cloud, ROTATED)
@@ -205,6 +208,7 @@ def test_siblings_come_from_a_lower_file(tool: Tool, node_id: int | None) -> Non
 
 @both_servers
 @both_levels
+@pytest.mark.sample("*-sqlite", "node-*")
 def test_new_keys_are_accepted(tool: Tool, node_id: int | None) -> None:
     tool.put(node_id, {"site.example.com": {"size": 5}, "rabbit": {"vhost": "/ops"}})
     assert tool.sync_and_read("site.example.com")[1] == {"size": 5}
@@ -226,6 +230,7 @@ def test_get_returns_what_was_put(tool: Tool, node_id: int | None) -> None:
 
 @both_servers
 @both_levels
+@pytest.mark.sample("*-sqlite", "node-*")
 def test_stale_document_does_not_bring_an_old_password_back(tool: Tool, node_id: int | None) -> None:
     tool.put(node_id, {"rabbit": OPS})
     change_rabbit_in_fuel(tool.cloud, ROTATED)  # With tuning-box, one sync finds both the block and the new password.
@@ -239,6 +244,7 @@ def test_stale_document_does_not_bring_an_old_password_back(tool: Tool, node_id:
 
 @both_servers
 @both_levels
+@pytest.mark.sample("*-sqlite", "environment-*")
 def test_copy_that_is_sent_again_stays_a_copy(tool: Tool, node_id: int | None) -> None:
     tool.put(node_id, {"rabbit": OPS})
     change_rabbit_in_fuel(tool.cloud, {"hosts": ["c"]})
@@ -248,6 +254,7 @@ def test_copy_that_is_sent_again_stays_a_copy(tool: Tool, node_id: int | None) -
 
 
 @both_servers
+@pytest.mark.sample("*-sqlite", "overrides-*")
 @pytest.mark.parametrize("suffix", ["overrides", "values?effective"])
 def test_block_that_was_read_before_a_rotation_does_not_bring_the_password_back(tool: Tool, suffix: str) -> None:
     tool.put(2, {"rabbit": {"user": "ops"}})
