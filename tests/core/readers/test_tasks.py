@@ -78,7 +78,7 @@ def test_task_that_cannot_be_scanned_is_named(
     assert "CANARY" not in (tmp_path / "state/readers.json").read_text()
 
 
-@pytest.mark.parametrize("content", ["- id: [CANARY", "id: CANARY", "- {id: a, type: puppet, role: [[CANARY]]}"])
+@pytest.mark.parametrize("content", ["- id: [CANARY", "id: CANARY", "- {id: a, type: [CANARY]}"])
 def test_invalid_task_file_is_named_and_the_others_count(scan: Scan, modules: Path, content: str) -> None:
     reader_map = scan(write_modules(modules, {"task": ""}, files={"m/a/b/tasks.yaml": content, "n/tasks.yaml": ""}))
     assert reader_map.list_tasks(["compute"]) == ("task",)

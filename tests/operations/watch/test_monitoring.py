@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from configdb_sync.infrastructure.store.bootstrap import open_store
-from configdb_sync.operations.findings.model import FindingKind, describe_drift_choices
+from configdb_sync.operations.findings.model import Finding, FindingKind, describe_drift_choices
 from configdb_sync.operations.findings.store import FindingStore, WatchRound
 from configdb_sync.operations.status.gauges import GAUGES, render_gauges
 from configdb_sync.operations.status.render.html import suggest_commands
@@ -83,6 +83,6 @@ def test_drift_alert_and_page_name_the_same_choices() -> None:
     rules = {rule["alert"]: rule for group in yaml.safe_load(RULES.read_text())["groups"] for rule in group["rules"]}
     description = rules["ConfigDBSyncDrifted"]["annotations"]["description"]
     assert description.endswith(describe_drift_choices("{{ $labels.environment }}"))
-    on_page = suggest_commands(FindingKind.DRIFT, 1)
+    on_page = suggest_commands(Finding(1, FindingKind.DRIFT, "debug"), 1)
     assert len(on_page) == 2
     assert all(f"`{command}` to {purpose}" in describe_drift_choices(1) for command, purpose in on_page.items())
