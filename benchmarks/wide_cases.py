@@ -3,7 +3,7 @@
 ``tests/benchmarks/test_wide_cases.py`` fails if a command or a route is neither here nor in ``NOT_TIMED``.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from benchmarks.trees import ENVIRONMENT_ID, choose_roles
@@ -22,7 +22,7 @@ class Case:
 
     text: str
     note: str = ""
-    body: Any = None
+    body: Any = field(default=None, compare=False)
     outcome: int = 0
     goal: float | None = None
     is_constant: bool = False
