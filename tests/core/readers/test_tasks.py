@@ -88,6 +88,13 @@ def test_invalid_task_file_is_named_and_the_others_count(scan: Scan, modules: Pa
     assert "CANARY" not in gap.reason
 
 
+def test_role_that_is_not_a_name_is_ignored(scan: Scan, modules: Path) -> None:
+    write_modules(modules, {"task": ""})
+    write_tasks(modules, build_puppet_task("task") | {"role": [["controller"], "compute"]})
+    reader_map = scan(modules)
+    assert (reader_map.list_tasks(["compute"]), reader_map.list_tasks(["controller"])) == (("task",), ())
+
+
 def test_configuration_is_read_for_fixed_types_in_fuel_9_0(scan: Scan, modules: Path) -> None:
     lookup = "$all = hiera_hash('configuration', {}) "
     manifests = {
