@@ -187,10 +187,10 @@ _OTHER = "/environments/900"
 _OTHER_VALUES = f"{_OTHER}/resources/{{definition}}/values"
 
 CONFIGDB_REQUESTS = (
-    *(Case(f"GET {path}") for path in ("/", "/healthz", "/metrics", "/components", "/resource_definitions")),
-    *(Case(f"GET {path}") for path in ("/environments", _ENVIRONMENT, f"{_NODE}/etags")),
+    *(Case(f"GET {path}", "ConfigDB") for path in ("/", "/healthz", "/metrics", "/environments")),
+    *(Case(f"GET {path}") for path in ("/components", "/resource_definitions", _ENVIRONMENT, f"{_NODE}/etags")),
     *(Case(f"GET {_ENVIRONMENT}/{path}") for path in ("hierarchy_levels", "hierarchy_levels/nodes")),
-    *(Case(f"GET {_ENVIRONMENT}/{path}") for path in ("overrides", "revision", "etags")),
+    *(Case(f"GET {_ENVIRONMENT}/{path}", "ConfigDB") for path in ("overrides", "revision", "etags")),
     *(Case(f"GET {_NODE}/resources/astute/{path}") for path in ("values", "values?effective", "values/history")),
     Case(f"PUT {_OVERRIDES}", body={"max_retries": 5}, is_constant=True),
     Case(f"GET {_OVERRIDES}"),
