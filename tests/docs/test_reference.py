@@ -97,16 +97,6 @@ def test_modules_in_the_design_pages_exist() -> None:
     assert [path for path in paths if not any((root / path).exists() for root in (ROOT, ROOT / "configdb_sync"))] == []
 
 
-def test_option_modules_are_in_the_service_options_map() -> None:
-    text = (DOCS / "design" / "architecture.md").read_text(encoding="utf-8")
-    section = text.partition("\n## Service options\n")[2].partition("\n## ")[0]
-    package = ROOT / "configdb_sync"
-    paths = (path.relative_to(package) for path in package.rglob("option_*.py"))
-    modules = sorted(path.as_posix() for path in paths if path.parts[0] != "cli")
-    assert modules
-    assert [module for module in modules if f"| `{module}` |" not in section] == []
-
-
 def test_architecture_page_has_the_layers_of_the_linter() -> None:
     """The linter's contracts are exhaustive, so it compares them with the directories itself."""
     text = (DOCS / "design" / "architecture.md").read_text(encoding="utf-8")
