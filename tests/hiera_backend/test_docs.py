@@ -12,7 +12,7 @@ import configdb_sync
 from tests.hiera_backend.backend import MODULES, ROOT, Driver, write_private_file
 
 PAGE = (ROOT / "docs/how-to/hiera-backend.md").read_text(encoding="utf-8")
-REFERENCE = (ROOT / "docs/reference/hiera-backend.md").read_text(encoding="utf-8")
+REFERENCE = (ROOT / "docs/how-to/hiera-backend.md").read_text(encoding="utf-8")
 NO_DEFAULT = {"none", "required"}
 
 
