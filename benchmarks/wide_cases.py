@@ -191,6 +191,7 @@ CONFIGDB_REQUESTS = (
     *(Case(f"GET {path}") for path in ("/components", "/resource_definitions", _ENVIRONMENT, f"{_NODE}/etags")),
     *(Case(f"GET {_ENVIRONMENT}/{path}") for path in ("hierarchy_levels", "hierarchy_levels/nodes")),
     *(Case(f"GET {_ENVIRONMENT}/{path}", "ConfigDB") for path in ("overrides", "revision", "etags")),
+    Case(f"GET {_ENVIRONMENT}/documents?select=%7B%22levels%22:[[%22nodes%22,%222%22]],%22kinds%22:[%22values%22]%7D"),
     *(Case(f"GET {_NODE}/resources/astute/{path}") for path in ("values", "values?effective", "values/history")),
     Case(f"PUT {_OVERRIDES}", body={"max_retries": 5}, is_constant=True),
     Case(f"GET {_OVERRIDES}"),

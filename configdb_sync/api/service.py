@@ -22,7 +22,7 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.model import VALUES, DocumentAddress
+from configdb_sync.configdb.client.model import VALUES, ChangeAuthor, DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.model.rule_set import RuleSet
@@ -248,7 +248,8 @@ class ServiceApi:
             BusyError: A sync holds the environment lock.
             SettingsError: An entry is invalid, or conflicts with another owner's rule. Nothing has changed.
         """
-        session = replace(self._limit_lock_wait(), author=author, run_id=run)
+        client = self.get_client().with_author(ChangeAuthor(run=run, author=author))
+        session = replace(self._limit_lock_wait(), author=author, run_id=run, shared_client=client)
         options = ApplyOptions(
             prune=True, reason=reason, ownership=Ownership.TAKE if force else Ownership.REFUSE, check=check
         )

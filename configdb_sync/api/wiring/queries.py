@@ -55,7 +55,6 @@ def open_stored_nodes(session: Session, environment_id: int, selection: Selectio
             nodes,
             session.masker,
             LayerBuilder(combine_entries(inventory.data_sources, session.settings.data_sources)),
-            session.reader_threads,
             notes,
             f"ConfigDB differs from {files}; see `configdb-sync plan --env {environment_id}`" if files else None,
         )

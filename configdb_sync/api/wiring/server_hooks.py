@@ -4,8 +4,9 @@ The hooks resolve node names, and pass writes to the same code as the ``config``
 """
 
 from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, replace
+from functools import cached_property
 
 from configdb_sync.api.wiring.option_inspection import change_overrides
 from configdb_sync.api.wiring.override_access import build_view, start_finishing_changes
@@ -61,14 +62,19 @@ class SessionHooks:
     session: Session
     application: WSGIApplication
 
+    @cached_property
+    def client(self) -> ConfigDBClient:
+        """A client that bypasses these hooks. The requests share it, and therefore its parsed blocks."""
+        return open_client(InProcessTransport(self.application), policy=NO_RETRIES)
+
     def resolve_levels(self, environment_id: int, levels: LevelPath) -> LevelPath:
         """Resolve the node name in a level path.
 
         As with ``config override --new-node``, a node ID is accepted even if the node has not been synced yet. Raises
         ``RequestError`` if the name cannot be resolved.
         """
-        with _translate_errors(), self.open_client() as client:
-            inventory = self.session.load_inventory(client, environment_id)
+        with _translate_errors():
+            inventory = self.session.load_inventory(self.client, environment_id)
             name = dict(levels).get(inventory.addresses.node_level, "")
             if name.isdigit():
                 node_id = name if is_node_id(name) else inventory.resolve(name).id
@@ -83,24 +89,20 @@ class SessionHooks:
 
     def finish_changes(self) -> None:
         """Start to finish the changes that were interrupted, for example when this service was killed."""
-        start_finishing_changes(self.session, self.open_client)
+        start_finishing_changes(self.session, lambda: nullcontext(self.client))
 
     def list_synced_sources(self, environment_id: int) -> Collection[str]:
         """Return the data sources that the nodes use, or none while the environment needs a repair."""
-        with _translate_errors(), self.open_client() as client:
+        with _translate_errors():
             try:
-                check_structure(client, environment_id, self.session.settings.levels)
+                check_structure(self.client, environment_id, self.session.settings.levels)
             except UnavailableError:
                 raise
             except EnvironmentMismatchError, ConfigDBError:
                 return ()
-            view = build_view(self.session, client, environment_id)
+            view = build_view(self.session, self.client, environment_id)
             sources = {source for data in view.read_nodes(view.inventory.nodes, ()) for source in data.values}
             return sources | INTERNAL_DATA_SOURCES if view.inventory.nodes else ()
-
-    def open_client(self, author: ChangeAuthor | None = None) -> ConfigDBClient:
-        """Return a client that bypasses these hooks."""
-        return open_client(InProcessTransport(self.application), author=author, policy=NO_RETRIES)
 
 
 @dataclass(frozen=True)
@@ -112,8 +114,8 @@ class _SyncedDocument:
     kind: Kind
 
     def read(self) -> dict[str, Json]:
-        with _translate_errors(), self.hooks.open_client() as client:
-            view = build_view(self.hooks.session, client, self.location.environment_id)
+        with _translate_errors():
+            view = build_view(self.hooks.session, self.hooks.client, self.location.environment_id)
             return RawDocuments(view).read(_build_address(view, self.location), self.kind)
 
     def update(
@@ -136,8 +138,8 @@ class _SyncedDocument:
             return documents.write([RawEdit(address, self.kind, check_and_update, named)], request)
 
         # Without the editor's lock, the document could change while a stage is syncing the same node, and make it fail.
-        with _translate_errors(), self._open_session(authorship) as session:
-            environment_id = self.location.environment_id
+        with _translate_errors():
+            session, environment_id = self._build_session(authorship), self.location.environment_id
             result = change_overrides(
                 session, environment_id, None, write, dry_run=False, with_readers=False, check_unchanged=False
             )
@@ -147,18 +149,16 @@ class _SyncedDocument:
             )
         return result.documents[0].after, format_warnings({**find_status_warnings(result), **result.warnings})
 
-    @contextmanager
-    def _open_session(self, authorship: Authorship) -> Iterator[Session]:
-        session = self.hooks.session
-        session = replace(
+    def _build_session(self, authorship: Authorship) -> Session:
+        session, run_id = self.hooks.session, authorship.run or generate_run_id()
+        return replace(
             session,
             settings=replace(session.settings, wait=min(session.settings.wait, _MAX_LOCK_WAIT_SECONDS)),
-            run_id=authorship.run or generate_run_id(),
+            run_id=run_id,
             is_new_run=authorship.is_new_run,
             author=authorship.author,
+            shared_client=self.hooks.client.with_author(ChangeAuthor(run=run_id, author=authorship.author)),
         )
-        with self.hooks.open_client(ChangeAuthor(run=session.run_id, author=session.author)) as client:
-            yield replace(session, shared_client=client)
 
 
 def _build_address(view: OverrideView, location: DocumentLocation) -> DocumentAddress:

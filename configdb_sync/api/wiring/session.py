@@ -165,12 +165,6 @@ class Session:
         )
 
     @property
-    def reader_threads(self) -> int:
-        """The number of threads for reading ConfigDB. It is 1 for embedded SQLite, which is CPU-bound."""
-        is_local = self.settings.configdb == EMBEDDED and self.configdb_database_url.startswith("sqlite")
-        return 1 if is_local else self.settings.parallel
-
-    @property
     def database_url(self) -> str:
         """URL of the state database, which stores runs, sync records and tenants."""
         return with_key_file(self.settings.database or self.state.database_url, self.settings.key_file)

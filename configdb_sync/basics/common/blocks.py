@@ -18,7 +18,8 @@ from functools import wraps
 from operator import is_, itemgetter
 from typing import Any
 
-from cachetools import LRUCache
+import msgspec
+from cachetools import LRUCache, cached
 
 from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, Serializable, is_json_equal
@@ -26,6 +27,8 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonO
 _MAX_CACHE_BYTES = 16 << 20
 """The maximum size of the cached JSON text. In a cloud of 1,000 nodes, one node's documents total 2 MB."""
 
+_MAX_MEMBER_BYTES = 8 << 20
+_MEMBER_OVERHEAD_BYTES = 4000  # This keeps the small blocks that differ on every node from filling the cache.
 _BYTES_PER_KEY = 400  # The overhead of the Python objects that hold a cached block.
 _MAX_CACHED_KEYS = 1000
 _MAX_RESULTS_PER_KEY = 8
@@ -268,6 +271,11 @@ def _compare_blocks(key: str, before: JsonOrAbsent, after: JsonOrAbsent) -> list
     return list(jsonvalues.find_changed_paths(before, after, (key,)))
 
 
+def _parse_member(line: bytes) -> tuple[tuple[str, Json], int]:
+    (member,) = msgspec.convert(jsonvalues.loads(line), dict).items()
+    return member, len(line) + _MEMBER_OVERHEAD_BYTES
+
+
 class SharedDocuments:
     """A thread-safe parser and hasher that shares identical blocks between the documents of many nodes."""
 
@@ -275,6 +283,13 @@ class SharedDocuments:
         self._reader: BlockReader[Json] = BlockReader(lambda _key, block: block)
         self._digests: BlockMemo[str] = BlockMemo()
         self._lock = threading.Lock()
+        members: LRUCache[bytes, tuple[Json, int]] = LRUCache(_MAX_MEMBER_BYTES, getsizeof=itemgetter(1))
+        self._parse_member = cached(members, key=bytes, lock=threading.Lock())(_parse_member)
+
+    def load_member(self, line: bytes) -> tuple[str, Json]:
+        """Return the key and the block of a JSON object with one key. Raises ``ValueError``."""
+        member: tuple[str, Json] = self._parse_member(line)[0]
+        return member
 
     def loads(self, series: Hashable, body: bytes) -> Json:
         """Parse JSON like ``jsonvalues.loads``, reusing blocks from earlier documents with the same ``series`` key."""

@@ -6,11 +6,14 @@ In addition to its documented errors, every method can raise the errors of ``Api
 lost, the client checks whether the write succeeded.
 """
 
+import copy
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial, partialmethod
 from typing import Self
 from urllib.parse import urlencode
+
+import msgspec
 
 from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.blocks import SharedDocuments
@@ -22,9 +25,11 @@ from configdb_sync.configdb.client.model import (
     OVERRIDES,
     UNREADABLE_BLOCK,
     VALUES,
+    BatchIndex,
     ChangeAuthor,
     Component,
     Definition,
+    DocumentBatch,
     DocumentVersion,
     EnvironmentBody,
     Etags,
@@ -35,6 +40,7 @@ from configdb_sync.configdb.client.model import (
     Revision,
     RevisionResponse,
     StoredEnvironment,
+    TaggedDocument,
 )
 from configdb_sync.errors import (
     ConcurrentChangeError,
@@ -69,6 +75,12 @@ class ConfigDBClient(BaseClient):
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def with_author(self, author: ChangeAuthor) -> Self:
+        """Return a client for another author, which shares the connections and caches. Do not close it."""
+        client = copy.copy(self)
+        client._session = self._session.with_write_headers(api_paths.build_author_headers(author))  # noqa: SLF001
+        return client
 
     # Components, definitions and environments
 
@@ -337,6 +349,34 @@ class ConfigDBClient(BaseClient):
         path = api_paths.build_document_path(env_id, levels, definition_id, kind)
         with self._explain_missing_names(env_id, levels, definition_id):
             return self._get_document(path, partial(self._load_document, definition_id, kind))
+
+    def get_documents(self, env_id: int, paths: Iterable[LevelPath], kinds: Collection[str]) -> DocumentBatch:
+        """Return the documents at several levels with one request, except for the root's internal documents.
+
+        The result is empty if the server has no batches or rejects the request. Single requests then tell why.
+        """
+        if not self.get_capabilities().supports_etags:
+            return {}
+        select = {"levels": sorted(path[-1] if path else ("", "") for path in paths), "kinds": list(kinds)}
+        path = f"{api_paths.build_environment_path(env_id)}/documents?{urlencode({'select': jsonvalues.dumps(select)})}"
+        call = ApiCall("GET", path, idempotent=True, accept=frozenset({400, 403, 404, 414}))
+        response = self._call(call)
+        return self._session.parse_response(call, response, dict, self._load_batch) if response.status == 200 else {}
+
+    def _load_batch(self, body: bytes) -> DocumentBatch:
+        first_line, *lines = body.removesuffix(b"\n").split(b"\n")
+        index, members = msgspec.json.decode(first_line, type=BatchIndex), list(map(self._documents.load_member, lines))
+        try:
+            documents = {
+                digest: TaggedDocument(dict(map(members.__getitem__, positions)), f'"{digest}"')
+                for digest, positions in index.contents.items()
+            }
+            return {
+                ((level,) if any(level) else (), definition_id, kind): documents[digest]
+                for level, definition_id, kind, digest in index.documents
+            }
+        except LookupError:
+            raise ValueError("the body is incomplete") from None
 
     def _load_document(self, definition_id: int, kind: str, body: bytes) -> Json:
         try:

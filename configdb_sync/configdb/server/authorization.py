@@ -11,6 +11,7 @@ from typing import Any
 from sqlalchemy import Connection, select
 
 from configdb_sync.configdb.server import schema
+from configdb_sync.configdb.server.batches import list_documents
 from configdb_sync.configdb.server.document_paths import locate_document
 from configdb_sync.configdb.server.document_store import is_bookkeeping_document
 from configdb_sync.configdb.server.messages import ConfigDBRequest
@@ -38,13 +39,16 @@ def authorize(
         if not visible_ids:
             raise build_forbidden_error(rule, caller)
         return replace(request, visible_environments=visible_ids)
-    if "path" in arguments and not policy.is_allowed(ConfigDBRule.BOOKKEEPING, caller, environment=environment_id):
+    is_batch = route.handler is list_documents
+    if (is_batch or "path" in arguments) and not policy.is_allowed(
+        ConfigDBRule.BOOKKEEPING, caller, environment=environment_id
+    ):
         # The URL may specify the data source by ID, so recognizing the bookkeeping data source requires a query.
         def is_bookkeeping(connection: Connection) -> bool:
             location = locate_document(connection, arguments["environment_id"], arguments["path"])
             return is_bookkeeping_document(connection, location)
 
-        if request.query(is_bookkeeping):
+        if is_batch or request.query(is_bookkeeping):
             raise build_forbidden_error(ConfigDBRule.BOOKKEEPING, caller)
     return request
 

@@ -19,11 +19,8 @@ from configdb_sync.infrastructure.store.database import Database, get_dialect_in
 from configdb_sync.infrastructure.store.encryption import get_cipher
 
 _SELECT_ADDRESSES = sa.select(blocks.c.address).where(blocks.c.address.in_(sa.bindparam("addresses")))
-_SELECT_BODIES = (
-    sa.select(blocks.c.body)
-    .join_from(version_blocks, blocks)
-    .where(version_blocks.c.version_id == sa.bindparam("version", type_=sa.BigInteger))
-)
+_SELECT_REFERENCES = sa.select(version_blocks.c.address).where(version_blocks.c.version_id.in_(sa.bindparam("ids")))
+_SELECT_BODIES = sa.select(blocks.c.body).where(blocks.c.address.in_(_SELECT_REFERENCES))
 _INSERT_REFERENCE = sa.insert(version_blocks)
 _DELETE_ALL_UNUSED = sa.delete(blocks).where(~sa.exists().where(version_blocks.c.address == blocks.c.address))
 _IS_RELEASED = blocks.c.address == sa.bindparam("released")
@@ -56,9 +53,9 @@ def _build_insert(dialect: str) -> Any:
     return get_dialect_insert(dialect)(blocks).on_conflict_do_nothing()
 
 
-def read_blocks(connection: Connection, version_id: int) -> Sequence[bytes]:
-    """Return the compressed blocks of a version."""
-    return connection.scalars(_SELECT_BODIES, {"version": version_id}).all()
+def read_blocks(connection: Connection, version_ids: Sequence[int | None]) -> Sequence[bytes]:
+    """Return the distinct compressed blocks of these versions."""
+    return connection.scalars(_SELECT_BODIES, {"ids": version_ids}).all()
 
 
 def release_blocks(connection: Connection, version_ids: sa.Select[Any]) -> None:

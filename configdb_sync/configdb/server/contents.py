@@ -222,7 +222,7 @@ def unpack_content(lines: list[str], key_digests: bytes, block_bodies: Iterable[
     hash.
     """
     digests = unpack_digests(key_digests)
-    blocks = dict(map(_unpack_block, block_bodies))
+    blocks = dict(map(unpack_block, block_bodies))
     if len(digests) != len(lines) or blocks.keys() != find_block_hashes(lines):
         raise DamagedValueError
     return DocumentContent(
@@ -231,7 +231,7 @@ def unpack_content(lines: list[str], key_digests: bytes, block_bodies: Iterable[
 
 
 @cached(LRUCache(_MAX_CACHED_BLOCK_CHARS, getsizeof=lambda block: len(block[1])), lock=threading.Lock())
-def _unpack_block(body: bytes) -> tuple[str, str]:
+def unpack_block(body: bytes) -> tuple[str, str]:
     """Return the ``text_hash`` and the text of a compressed block.
 
     A query reads the same large blocks for every node, and would spend much of its time unpacking them. The cache is

@@ -5,7 +5,7 @@ levels.
 """
 
 import functools
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -21,6 +21,7 @@ from configdb_sync.configdb.server.contents import (
     DocumentContent,
     find_block_hashes,
     pack_content,
+    unpack_block,
     unpack_body,
     unpack_content,
     unpack_digests,
@@ -52,6 +53,7 @@ _VERSIONS = schema.versions
 ENVIRONMENT_PARAMETER = sa.bindparam("environment", type_=sa.BigInteger)
 
 _SELECT_KEY_DIGESTS = sa.select(_VERSIONS.c.id, _VERSIONS.c.key_digests).where(_VERSIONS.c.id.in_(sa.bindparam("ids")))
+_SELECT_BODIES = sa.select(_VERSIONS.c.id, _VERSIONS.c.body).where(_VERSIONS.c.id.in_(sa.bindparam("ids")))
 _SELECT_CONTENT = sa.select(_VERSIONS.c.key_digests, _VERSIONS.c.body).where(
     _VERSIONS.c.id == sa.bindparam("id", type_=sa.BigInteger)
 )
@@ -183,8 +185,19 @@ def read_content(connection: Connection, document: StoredDocument) -> DocumentCo
     if row is None or document.version_id is None:
         raise DamagedValueError
     lines = unpack_body(row.body)
-    block_bodies = read_blocks(connection, document.version_id) if find_block_hashes(lines) else ()
+    block_bodies = read_blocks(connection, [document.version_id]) if find_block_hashes(lines) else ()
     return unpack_content(lines, row.key_digests, block_bodies)
+
+
+def read_member_texts(connection: Connection, version_ids: Collection[int | None]) -> dict[int | None, list[str]]:
+    """Return the ``"key":value`` texts of several versions, by version ID. Raises ``DamagedValueError``."""
+    ids = list(version_ids)
+    lines_by_id = {row.id: unpack_body(row.body) for row in connection.execute(_SELECT_BODIES, {"ids": ids})}
+    blocks = dict(map(unpack_block, read_blocks(connection, ids)))
+    try:
+        return {key: [line if line[0] == '"' else blocks[line] for line in lines_by_id[key]] for key in ids}
+    except LookupError:
+        raise DamagedValueError from None
 
 
 def write_document(

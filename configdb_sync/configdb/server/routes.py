@@ -9,7 +9,7 @@ from werkzeug.routing import BaseConverter, Map, Rule
 from werkzeug.wrappers import Response
 
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH, LevelPath
-from configdb_sync.configdb.server import components, documents, environments, monitoring, overrides, revisions
+from configdb_sync.configdb.server import batches, components, documents, environments, monitoring, overrides, revisions
 from configdb_sync.configdb.server.document_paths import (
     DocumentPath,
     parse_document_path,
@@ -83,6 +83,7 @@ ROUTES = (
     ConfigDBRoute(_UPDATE, _LEVEL, environments.update_level, ConfigDBRule.CHANGE_STRUCTURE),
     ConfigDBRoute(_GET, f"{_ENVIRONMENT}/overrides", overrides.list_overrides, ConfigDBRule.GET),
     ConfigDBRoute(_GET, f"{_ENVIRONMENT}/revision", revisions.show_revision, ConfigDBRule.GET),
+    ConfigDBRoute(_GET, f"{_ENVIRONMENT}/documents", batches.list_documents, ConfigDBRule.GET),
     ConfigDBRoute(_GET, f"{_ENVIRONMENT}/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
     ConfigDBRoute(_GET, f"{_ENVIRONMENT}/<levels:levels>/etags", documents.list_etags, ConfigDBRule.GET_EFFECTIVE),
     ConfigDBRoute(

@@ -1,8 +1,7 @@
 """Read node settings from ConfigDB or from Hiera files, and order them by the node's Hiera hierarchy."""
 
 from collections.abc import Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor
-from itertools import batched
+from operator import attrgetter
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY
@@ -10,8 +9,8 @@ from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.document_cache import DocumentCache
-from configdb_sync.configdb.client.model import StoredEnvironment
+from configdb_sync.configdb.client.document_reader import DocumentReader
+from configdb_sync.configdb.client.model import VALUES, StoredEnvironment
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import DocumentError, NodeError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
@@ -22,27 +21,18 @@ def read_node_settings(
     environment: StoredEnvironment,
     nodes: Iterable[Node],
     layer_builder: LayerBuilder,
-    *,
-    parallel: int,
 ) -> Iterator[tuple[Node, NodeSettings | NodeError]]:
     """Yield each node with its settings, or with the error that prevents reading them.
 
     Only a few nodes are in memory at a time. Raises ``ConfigDBError``.
     """
     definitions = client.get_definitions(environment)
-    bookkeeping_definition = definitions.pop(BOOKKEEPING_DATA_SOURCE, None)
-    cache = DocumentCache(client, environment.id)
+    bookkeeping = definitions.pop(BOOKKEEPING_DATA_SOURCE, None)
+    reader = DocumentReader(client, environment.id)
 
     def read_node(node: Node) -> NodeSettings | NodeError:
-        etags = client.get_etags(environment.id, node.levels)
-        documents = {
-            name: cache.read(node.levels, definition.id, "effective", etags) for name, definition in definitions.items()
-        }
-        node_bookkeeping = (
-            {}
-            if bookkeeping_definition is None
-            else cache.read(node.levels, bookkeeping_definition.id, "values", etags)
-        )
+        documents = {name: reader.read_effective(node.levels, item.id) for name, item in definitions.items()}
+        node_bookkeeping = reader.read(node.levels, bookkeeping.id, VALUES).document if bookkeeping else {}
         formats.NODE_BOOKKEEPING.check(node_bookkeeping)
         try:
             return layer_builder.build(
@@ -51,9 +41,7 @@ def read_node_settings(
         except NodeError as error:
             return error
 
-    with ThreadPoolExecutor(max_workers=max(1, parallel)) as pool:
-        for batch in batched(nodes, max(1, parallel), strict=False):
-            yield from zip(batch, pool.map(read_node, batch), strict=True)
+    return ((node, read_node(node)) for node in reader.prefetch(nodes, attrgetter("levels")))
 
 
 def build_settings_from_files(

@@ -1,14 +1,14 @@
 """Search an environment's stored values and overrides, to show at which levels a key is set."""
 
 from collections.abc import Iterable, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from itertools import chain
 
-from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Json, dumps_canonical
+from configdb_sync.basics.common.jsonvalues import Json, dumps_canonical
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES
 from configdb_sync.core.queries.search import Search
 lazy from configdb_sync.core.sync.cleanup.stored_data import Place, StoredData
@@ -31,38 +31,30 @@ def find_stored_keys(
     definition_ids: Mapping[str, int],
     level_paths: Iterable[LevelPath],
     search: Search,
-    *,
-    parallel: int,
 ) -> list[StoredKey]:
     """Return the matching keys in the given data sources and levels.
 
     The entries for each key are ordered from the environment level down. Raises ``ConfigDBError``.
     """
-    matches_by_digest: dict[tuple[str, str], list[tuple[KeyPath, Json]]] = {}
+    reader = DocumentReader(client, environment_id)
+    matches_by_etag: dict[tuple[str, str | None], list[tuple[KeyPath, Json]]] = {}
 
-    def search_document(levels: LevelPath, source: str, kind: str, digest: str | None) -> list[tuple[KeyPath, Json]]:
-        if digest == EMPTY_DIGEST:
-            return []
-        # Many nodes have the same document, which is fetched only once.
-        if digest is not None and (source, digest) in matches_by_digest:
-            return matches_by_digest[source, digest]
-        document, _ = client.get_with_etag(environment_id, levels, definition_ids[source], kind)
-        matches = list(search.find_matches(source, document))
-        if digest is not None:
-            matches_by_digest[source, digest] = matches
-        return matches
+    def search_document(levels: LevelPath, source: str, kind: str) -> list[tuple[KeyPath, Json]]:
+        document, etag = reader.read(levels, definition_ids[source], kind)
+        # Many nodes have the same document.
+        if etag is None or (source, etag) not in matches_by_etag:
+            matches_by_etag[source, etag] = list(search.find_matches(source, document))
+        return matches_by_etag[source, etag]
 
     def search_level(levels: LevelPath) -> list[StoredKey]:
-        etags = client.get_etags(environment_id, levels) or {}
         return [
             StoredKey(source, path, kind, value, (levels,))
-            for source, definition_id in definition_ids.items()
+            for source in definition_ids
             for kind in (VALUES, OVERRIDES)
-            for path, value in search_document(levels, source, kind, getattr(etags.get(definition_id), kind, None))
+            for path, value in search_document(levels, source, kind)
         ]
 
-    with ThreadPoolExecutor(max_workers=max(1, parallel)) as pool:
-        return _group_equal_values_by_depth(chain.from_iterable(pool.map(search_level, level_paths)))
+    return _group_equal_values_by_depth(chain.from_iterable(map(search_level, reader.prefetch(level_paths, tuple))))
 
 
 def find_everywhere(stored: Iterable[StoredData], search: Search) -> list[StoredKey]:

@@ -47,7 +47,6 @@ class StoredNodes:
     See ``Environment`` for the query arguments.
 
     Attributes:
-        parallel: The number of threads that read from ConfigDB.
         notes: Remarks about missing or unusable nodes.
         file_warning: A warning about node files that are known to differ from ConfigDB, or None.
     """
@@ -59,7 +58,6 @@ class StoredNodes:
     nodes: Sequence[Node]
     base_masker: Masker
     layer_builder: LayerBuilder
-    parallel: int
     notes: list[str] = field(default_factory=list)
     file_warning: str | None = None
 
@@ -83,7 +81,7 @@ class StoredNodes:
             )
 
     def _read_settings(self, nodes: Iterable[Node]) -> Iterator[tuple[Node, NodeSettings | NodeError]]:
-        return read_node_settings(self.client, self.environment, nodes, self.layer_builder, parallel=self.parallel)
+        return read_node_settings(self.client, self.environment, nodes, self.layer_builder)
 
     def _iter_settings_and_note_gaps(self) -> Iterator[NodeSettings]:
         """Yield the settings of each node, then add notes about Hiera data that may be missing from ConfigDB."""
@@ -185,7 +183,6 @@ class StoredNodes:
             {source: storage.definitions[source] for source in storage.data_sources},
             dict.fromkeys(path[:depth] for path in innermost_paths for depth in range(len(path) + 1)),
             search,
-            parallel=self.parallel,
         )
         return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(self.notes))
 

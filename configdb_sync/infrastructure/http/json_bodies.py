@@ -37,7 +37,7 @@ def encode(document: dict[str, Serializable]) -> bytes:
 def is_json(response: HttpResponse) -> bool:
     """Return whether a response has a JSON content type."""
     media_type = response.headers.get("content-type", "").partition(";")[0].strip().lower()
-    return media_type == "application/json" or (media_type.startswith("application/") and media_type.endswith("+json"))
+    return media_type.startswith("application/") and media_type.endswith(("/json", "/jsonl", "+json"))
 
 
 def decode(response: HttpResponse, loads: Callable[[bytes], Json] = jsonvalues.loads) -> Json:

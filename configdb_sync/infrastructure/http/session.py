@@ -1,5 +1,6 @@
 """Calls to a JSON API, with authentication, retries, redirects and error mapping."""
 
+import copy
 import logging
 import random
 import time
@@ -173,10 +174,16 @@ class ApiSession:
         self._peer = peer
         self._token_source = token
         self._load_keystone_session = load_keystone_session
-        self._write_headers = {"Content-Type": "application/json", **(write_headers or {})}
+        self._write_headers = write_headers or {}
         self._resolve_redirect = resolve_redirect
         self._policy = policy or RetryPolicy()
         self._timing = timing or Timing()
+
+    def with_write_headers(self, headers: Mapping[str, str]) -> ApiSession:
+        """Return a session that uses the same transport, with other ``write_headers``."""
+        session = copy.copy(self)
+        session._write_headers = headers  # noqa: SLF001
+        return session
 
     def close(self) -> None:
         """Close the pooled connections."""
@@ -268,7 +275,7 @@ class ApiSession:
         if token is not None:
             headers["X-Auth-Token"] = token
         if call.method not in {"GET", "HEAD"}:
-            headers |= self._write_headers
+            headers |= {"Content-Type": "application/json", **self._write_headers}
         path = call.path
         for _ in range(_MAX_REDIRECTS + 1):
             response = self._send(HttpRequest(call.method, path, headers, call.body))

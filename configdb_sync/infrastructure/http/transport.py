@@ -2,9 +2,9 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from io import BytesIO
 from typing import Any, Protocol
-
-lazy from werkzeug.test import create_environ, run_wsgi_app
+from urllib.parse import unquote
 
 DISK_FULL_HEADER = "X-Configdb-Disk-Full"
 """The response header that marks a 503 as caused by a full disk."""
@@ -73,9 +73,26 @@ class InProcessTransport:
 
     def send(self, request: HttpRequest) -> HttpResponse:
         """See ``Transport.send``. Exceptions from the application propagate."""
-        environ = create_environ(request.path, method=request.method, headers=dict(request.headers), data=request.body)
-        chunks, status, headers = run_wsgi_app(self._application, environ, buffered=True)
-        return HttpResponse(int(status[:3]), {name.lower(): value for name, value in headers}, b"".join(chunks))
+        # Werkzeug's test client would take longer than most requests.
+        path, _, query = request.path.partition("?")
+        environ: dict[str, Any] = {
+            f"HTTP_{name.upper().replace('-', '_')}": value for name, value in request.headers.items()
+        }
+        environ |= {
+            "REQUEST_METHOD": request.method,
+            "PATH_INFO": unquote(path, "latin-1"),
+            "QUERY_STRING": query,
+            "CONTENT_TYPE": environ.pop("HTTP_CONTENT_TYPE", ""),
+            "CONTENT_LENGTH": str(len(request.body or b"")),
+            "SERVER_NAME": "localhost",
+            "SERVER_PORT": "80",
+            "wsgi.url_scheme": "http",
+            "wsgi.input": BytesIO(request.body or b""),
+        }
+        started: list[Any] = []
+        body = b"".join(self._application(environ, lambda *arguments: started.extend(arguments)))
+        status, headers = started
+        return HttpResponse(int(status[:3]), {name.lower(): value for name, value in headers}, body)
 
     def close(self) -> None:
         """Shut down the application and its database connections."""

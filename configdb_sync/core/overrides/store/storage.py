@@ -11,6 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
+from operator import attrgetter
 
 import msgspec
 
@@ -37,7 +38,7 @@ from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.document_cache import DocumentCache
+from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.edits import replace_blocks
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, TaggedDocument
 from configdb_sync.core.inventory.keys import get_value
@@ -191,12 +192,12 @@ class OverrideStorage:
 
     def iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[tuple[LevelPath, str, str, Document]]:
         """Yield ``(level, data source, kind, document)`` for the values and overrides at these levels and above."""
-        documents = DocumentCache(self.client, self.environment_id)
-        for levels in dict.fromkeys(path[:depth] for path in level_paths for depth in range(len(path) + 1)):
-            etags = self.client.get_etags(self.environment_id, levels)
+        reader = DocumentReader(self.client, self.environment_id)
+        paths = dict.fromkeys(path[:depth] for path in level_paths for depth in range(len(path) + 1))
+        for levels in reader.prefetch(paths, tuple):
             for name in self.data_sources:
-                for kind in ("values", "overrides"):
-                    yield levels, name, kind, documents.read(levels, self.definitions[name], kind, etags)
+                for kind in (VALUES, OVERRIDES):
+                    yield levels, name, kind, reader.read(levels, self.definitions[name], kind).document
 
     def read_rules_document(self) -> tuple[Document, str | None]:
         """Return the rules document and its ETag.
@@ -277,12 +278,13 @@ class OverrideStorage:
             for kind in (VALUES, OVERRIDES):
                 changes.read_document(self.client, self._build_address(levels, BOOKKEEPING_DATA_SOURCE), kind)
 
-    def read_ledger(self, levels: LevelPath) -> Ledger:
+    def read_ledger(self, levels: LevelPath, reader: DocumentReader | None = None) -> Ledger:
         """Return the ledger (the record of rendered and synced overrides) of the node at ``levels``."""
         if BOOKKEEPING_DATA_SOURCE not in self.definitions or not levels:
             return Ledger()
+        reader = reader or DocumentReader(self.client, self.environment_id)
         return conversion.parse_ledger(
-            self.client.get_overrides(self.environment_id, levels, self.definitions[BOOKKEEPING_DATA_SOURCE])
+            reader.read(levels, self.definitions[BOOKKEEPING_DATA_SOURCE], OVERRIDES).document
         )
 
     def update_ledger(
@@ -420,21 +422,20 @@ class OverrideStorage:
 
         Nodes without stored base values are skipped.
         """
-        documents = DocumentCache(self.client, self.environment_id)
+        reader = DocumentReader(self.client, self.environment_id)
 
         def read_level(levels: LevelPath) -> dict[str, tuple[Document, TaggedDocument]]:
-            etags = self.client.get_etags(self.environment_id, levels)
             return {
                 name: (
-                    documents.read(levels, definition_id, "values", etags),
-                    documents.read_with_etag(levels, definition_id, "overrides", etags),
+                    reader.read(levels, definition_id, VALUES).document,
+                    reader.read(levels, definition_id, OVERRIDES),
                 )
                 for name, definition_id in self.definitions.items()
                 if name != BOOKKEEPING_DATA_SOURCE or levels
             }
 
         read_outer_level = cache(read_level)
-        for node in nodes:
+        for node in reader.prefetch(nodes, attrgetter("levels")):
             node_documents = read_level(node.levels)
             bookkeeping, (ledger_document, ledger_etag) = node_documents.pop(BOOKKEEPING_DATA_SOURCE, ({}, ({}, None)))
             formats.NODE_BOOKKEEPING.check(bookkeeping)
@@ -507,20 +508,25 @@ class OverrideStorage:
             paths_by_level = {
                 key: path for key, path in paths_by_level.items() if key in stored or rule_set.list_raw_rules(path)
             }
-        for levels in paths_by_level.values():
-            documents = self.read_raw_documents(rule_set, inventory, levels, self.data_sources)
+        reader = DocumentReader(self.client, self.environment_id, [OVERRIDES])
+        for levels in reader.prefetch(paths_by_level.values(), tuple):
+            documents = self.read_raw_documents(rule_set, inventory, levels, self.data_sources, reader)
             yield from (document for document in documents if document.edits)
 
     def read_raw_documents(
-        self, rule_set: RuleSet, inventory: Inventory, levels: LevelPath, sources: Collection[str]
+        self,
+        rule_set: RuleSet,
+        inventory: Inventory,
+        levels: LevelPath,
+        sources: Collection[str],
+        reader: DocumentReader | None = None,
     ) -> Iterator[RawDocument]:
-        """Yield the raw documents of these data sources at one level."""
+        """Yield the raw documents of these data sources at one level. ``reader`` may have prefetched them."""
         scope = rule_set.get_scope(levels, len(inventory.addresses.levels))
-        etags = self.client.get_etags(self.environment_id, levels) if len(sources) > 1 else None
-        documents = DocumentCache(self.client, self.environment_id)
-        stored = {source: documents.read(levels, self.definitions[source], "overrides", etags) for source in sources}
+        reader = reader or DocumentReader(self.client, self.environment_id)
+        stored = {source: reader.read(levels, self.definitions[source], OVERRIDES).document for source in sources}
         needs_ledger = scope.kind == "node-level" and (any(stored.values()) or rule_set.list_raw_rules(levels))
-        ledger = self.read_ledger(levels) if needs_ledger else None
+        ledger = self.read_ledger(levels, reader) if needs_ledger else None
         for source, document in stored.items():
             edits = find_outside_edits(rule_set, levels, source, document, ledger)
             edits = self._confirm_edits(levels, source, document, edits) if edits else edits

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.configdb.client import changes
-from configdb_sync.configdb.client.document_cache import DocumentCache
+from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Node, get_innermost_name, get_innermost_value
 from configdb_sync.core.inventory.storage import remove_from_index
@@ -326,15 +326,14 @@ class RemovedNodeCleaner:
         self, node: Node, sources: Collection[str], retained: Mapping[str, Iterable[str]]
     ) -> Iterator[StaleDocument]:
         """Yield each data source in which a removed node still has values, overrides or a record."""
-        cache = DocumentCache(self._client, self._environment_id)
-        etags = self._client.get_etags(self._environment_id, node.levels) if node.levels else None
+        reader = DocumentReader(self._client, self._environment_id)
+        reader.fetch([node.levels])
 
         def read_documents(data_source: str) -> tuple[Document, Document]:
             definition_id = self._storage.definitions.get(data_source)
             if definition_id is None or not node.levels:
                 return {}, {}
-            values = cache.read(node.levels, definition_id, "values", etags)
-            return values, cache.read(node.levels, definition_id, "overrides", etags)
+            return reader.read_level(node.levels, definition_id)
 
         local_records = self._records.get(node.id, {})
         bookkeeping, ledger_document = read_documents(BOOKKEEPING_DATA_SOURCE)
