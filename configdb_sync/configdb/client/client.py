@@ -8,12 +8,14 @@ lost, the client checks whether the write succeeded.
 
 import copy
 import json
+import threading
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial, partialmethod
 from typing import Self
 from urllib.parse import urlencode
 
 import msgspec
+from cachetools import LRUCache
 
 from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.blocks import SharedDocuments
@@ -58,6 +60,7 @@ from configdb_sync.infrastructure.http import json_bodies
 from configdb_sync.infrastructure.http.session import ApiCall, ApiSession
 
 _MAX_PATCH_ATTEMPTS = 5
+_MAX_WRITTEN_DOCUMENTS = 8
 
 
 class ConfigDBClient(BaseClient):
@@ -69,6 +72,9 @@ class ConfigDBClient(BaseClient):
     def __init__(self, session: ApiSession) -> None:
         super().__init__(session)
         self._documents = SharedDocuments()
+        # The rules and the ledgers are read again right after they are written. Each read still asks the server.
+        self._written: LRUCache[str, TaggedDocument] = LRUCache(_MAX_WRITTEN_DOCUMENTS)
+        self._written_lock = threading.Lock()
 
     def __enter__(self) -> Self:
         return self
@@ -347,8 +353,10 @@ class ConfigDBClient(BaseClient):
     ) -> tuple[dict[str, Json], str | None]:
         """Return a document and its ETag, if the server sends one. ``kind`` is ``VALUES`` or ``OVERRIDES``."""
         path = api_paths.build_document_path(env_id, levels, definition_id, kind)
+        with self._written_lock:
+            known = self._written.get(path)
         with self._explain_missing_names(env_id, levels, definition_id):
-            return self._get_document(path, partial(self._load_document, definition_id, kind))
+            return self._get_document(path, partial(self._load_document, definition_id, kind), known)
 
     def get_documents(self, env_id: int, paths: Iterable[LevelPath], kinds: Collection[str]) -> DocumentBatch:
         """Return the documents at several levels with one request, except for the root's internal documents.
@@ -434,7 +442,10 @@ class ConfigDBClient(BaseClient):
             confidential=True,
         )
         with self._explain_missing_names(env_id, levels, definition_id):
-            self._call(call)
+            etag = self._call(call).headers.get("etag")
+        if etag is not None and if_match is not None and kind == OVERRIDES and isinstance(document, dict):
+            with self._written_lock:
+                self._written[call.path] = TaggedDocument(dict(document), etag)
 
     put_values = partialmethod(put_document, kind=VALUES)
     put_overrides = partialmethod(put_document, kind=OVERRIDES)

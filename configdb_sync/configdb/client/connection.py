@@ -15,6 +15,7 @@ from configdb_sync.configdb.client.model import (
     Definition,
     EnvironmentBody,
     StoredEnvironment,
+    TaggedDocument,
     parse_document,
 )
 from configdb_sync.errors import (
@@ -112,10 +113,16 @@ class BaseClient:
         call = ApiCall("GET", path, idempotent=True, retry_on_conflict=retry_on_conflict)
         return self._convert_response(call, self._call(call), response_type)
 
-    def _get_document(self, path: str, loads: Callable[[bytes], Json]) -> tuple[dict[str, Json], str | None]:
-        """GET a document and parse it with ``loads``. Return the document and its ETag, if any."""
+    def _get_document(
+        self, path: str, loads: Callable[[bytes], Json], known: TaggedDocument | None = None
+    ) -> tuple[dict[str, Json], str | None]:
+        """GET a document and parse it with ``loads``, unless it is still ``known``. Return it with its ETag, if any."""
         call = ApiCall("GET", path, idempotent=True, retry_on_conflict=True)
+        if known and known.etag:
+            call = replace(call, headers={"If-None-Match": known.etag}, accept=frozenset({304}))
         response = self._call(call)
+        if known and response.status == 304:
+            return dict(known.document), known.etag
         document = self._session.parse_response(call, response, parse_document, loads)
         etag = response.headers.get("etag")
         if etag is None and self._capabilities is not None and self._capabilities.supports_etags:

@@ -18,17 +18,16 @@ from configdb_sync.core.overrides.adoption import Adoption, plan_adoption
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
-from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
+from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, is_for_missing_service, render
 from configdb_sync.core.overrides.report.effects import combine_states, compute_removal_states, compute_state
 from configdb_sync.core.overrides.report.results import OverrideStatus, RemovedOverride
 from configdb_sync.core.overrides.store.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.tracking.deployed_overrides import DeployedOverrides
-from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_digests
+from configdb_sync.core.overrides.tracking.equivalent_nodes import has_input_digests, select_keys
 from configdb_sync.core.overrides.tracking.pending import iter_key_states
 from configdb_sync.core.overrides.tracking.states import (
-    Deployments,
     KeyDeployment,
     KeyState,
     NodeState,
@@ -75,13 +74,11 @@ class OverrideView:
         return self.inventory.removed_ids.union(self.inventory.missing_ids)
 
     @cached_property
-    def _deployments(self) -> Deployments:
-        return {node_id: keys for node_id, node in self._tracked.items() if (keys := node.listed_keys)}
-
-    @cached_property
     def _get_listed_keys(self) -> Callable[[str], Mapping[KeyPath, KeyDeployment]]:
         # The nodes are visited one at a time.
-        return lru_cache(1)(lambda node_id: {entry.key: entry for entry in self._deployments.get(node_id, ())})
+        return lru_cache(1)(
+            lambda node_id: {entry.key: entry for entry in self._tracked.get(node_id, TrackedNode()).listed_keys}
+        )
 
     def _get_tracked(self, node: Node) -> TrackedNode:
         return self._tracked.get(node.id, TrackedNode())
@@ -128,7 +125,12 @@ class OverrideView:
         )
 
     def choose_representatives(
-        self, nodes: Sequence[Node], rule_set: RuleSet, describe: Callable[[Node], Hashable] = lambda _: None
+        self,
+        nodes: Sequence[Node],
+        rule_set: RuleSet,
+        describe: Callable[[Node], Hashable] = lambda _: None,
+        *,
+        keys: Collection[str] | None = None,
     ) -> dict[str, Node]:
         """Group equivalent nodes, so that the caller needs to read only one node of each group.
 
@@ -136,16 +138,20 @@ class OverrideView:
         have the same effect on them (see ``tracking.equivalent_nodes``).
 
         To split the groups further, pass a ``describe`` function. Two nodes then share a group only if the function
-        returns the same value for both.
+        returns the same value for both. With ``keys``, the nodes need to be equivalent only in these top-level keys.
         """
         # Do not group nodes while a change is held, because each node may be keeping different overrides.
         if len(nodes) < 2 or rule_set.holds or not self.is_tracker_current(self.now):
             return {node.id: node for node in nodes}
-        scopes = {rule.scope for rule in (*rule_set.rules, *rule_set.former_rules)}
+        rules = (*rule_set.rules, *rule_set.leaves, *rule_set.former_rules)
+        scopes = {rule.scope for rule in rules if keys is None or rule.key[0] in keys}
 
         def find_group(node: Node) -> Hashable:
-            tracked, rules = self._get_tracked(node), select_active_rules(rule_set.rules, node, self.now)
-            if node.id in self._missing_ids or not has_input_digests(tracked, (rule.key for rule in rules)):
+            tracked, active_rules = (
+                select_keys(self._get_tracked(node), keys),
+                rule_set.select_active(node, self.now, keys),
+            )
+            if node.id in self._missing_ids or not has_input_digests(tracked, (rule.key for rule in active_rules)):
                 return node.id
             needs_edits = any(entry.may_equal_fuel for entry in tracked.inputs)
             edited_keys = frozenset(self.load_edited_keys(node.id) if needs_edits else ())
@@ -190,7 +196,7 @@ class OverrideView:
             for rule in rendering.rules:
                 node_states[rule] |= self._compute_node_state(rendering, rule)
             if include_removed and data.node.id not in self._missing_ids:
-                for key, state in compute_removal_states(rendering, self._deployments.get(data.node.id, ())).items():
+                for key, state in compute_removal_states(rendering, self._get_tracked(data.node).listed_keys).items():
                     removed_states[key][data.node.id] = state
         if has_edits:
             return self.list_overrides(nodes, include_removed=include_removed, adopted=self.adopt(rule_set).rule_set)
@@ -207,7 +213,7 @@ class OverrideView:
         statuses += (
             OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())
         )
-        return [replace(status, nodes=_share_states(representatives, status.nodes)) for status in statuses]
+        return [replace(status, nodes=share_by_group(representatives, status.nodes)) for status in statuses]
 
     def adopt(self, rule_set: RuleSet, paths: Iterable[LevelPath] | None = None) -> Adoption:
         """Return the rules with the outside edits at these levels, or at all levels. Nothing is stored."""
@@ -226,11 +232,11 @@ class OverrideView:
         for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids):
             rendering = render(data, rule_set, self.now)
             on_rendering(rendering)
-            states += iter_key_states(rendering, rule_set, self._deployments.get(data.node.id, ()))
+            states += iter_key_states(rendering, rule_set, self._get_tracked(data.node).listed_keys)
         # If the last sync did not find a node, its stored data may not match its files.
         for node in nodes:
             if node.id in self._missing_ids:
-                rules = select_active_rules(rule_set.rules, node, self.now)
+                rules = rule_set.select_active(node, self.now)
                 states += [KeyState(node.id, rule.key, (), State.MISSING) for rule in rules]
         return states
 
@@ -238,7 +244,7 @@ class OverrideView:
         """Return the nodes that may have current or removed overrides, to avoid the slow read of all other nodes."""
 
         def is_overridden(node: Node) -> bool:
-            if node.id in self._deployments or any(rule.scope.matches(node) for rule in rule_set.rules):
+            if self._get_tracked(node).listed_keys or any(rule.scope.matches(node) for rule in rule_set.rules):
                 return True
             # This comes last because it costs requests to ConfigDB.
             return self.storage.read_ledger(node.levels) != Ledger()
@@ -279,6 +285,6 @@ class OverrideView:
         return OverrideStatus(rule, masker.mask(rule.key, rule.target), nodes, rule.is_expired(self.now))
 
 
-def _share_states(representatives: Mapping[str, Node], states: Mapping[str, NodeState]) -> dict[str, NodeState]:
-    """Return the states of all nodes by ID, copying each state from the node that represents its group."""
-    return {node_id: states[node.id] for node_id, node in representatives.items() if node.id in states}
+def share_by_group[T](representatives: Mapping[str, Node], results: Mapping[str, T]) -> dict[str, T]:
+    """Return the results of all nodes by ID, copying each result from the node that represents its group."""
+    return {node_id: results[node.id] for node_id, node in representatives.items() if node.id in results}

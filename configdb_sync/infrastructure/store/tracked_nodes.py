@@ -77,8 +77,10 @@ class TrackedNodeStore:
         query = _select_bodies(self.environment_id)
         return {row.node: row.body for row in self.database.read(lambda connection: connection.execute(query).all())}
 
-    def update(self, edit: Callable[[Mapping[str, bytes]], Mapping[str, TrackedRow | None]]) -> None:
-        """Atomically read and update the nodes' rows.
+    def update(
+        self, node_ids: Collection[str], edit: Callable[[Mapping[str, bytes]], Mapping[str, TrackedRow | None]]
+    ) -> None:
+        """Atomically read and update these nodes' rows.
 
         ``edit`` is called with a mapping from node IDs to their current serialized states. It must return a mapping
         from node IDs to new rows. To delete a node's row, map its ID to None.
@@ -87,7 +89,7 @@ class TrackedNodeStore:
         stamp = zlib.crc32(generate_request_id().encode()) >> 1 | 1
 
         def write_rows(connection: Connection) -> None:
-            bodies = {row.node: row.body for row in connection.execute(query)}
+            bodies = {row.node: row.body for row in connection.execute(query, {"node_ids": list(node_ids)})}
             inserts, updates, deletions = [], [], []
             for node_id, row in edit(bodies).items():
                 if row is None:
@@ -199,11 +201,11 @@ def _select_uncounted_ids(environment_id: int) -> sa.CompoundSelect[Any]:
 
 @cache_statement
 def _build_update_statements(environment_id: int) -> tuple[sa.Select[Any], sa.Insert, sa.Update, sa.Delete]:
-    """Return the statements that lock an environment's rows, and that insert, update and delete a node's row."""
-    query = _select_bodies(environment_id).order_by(TRACKED_NODES.c.node).with_for_update()
+    """Return the statements that lock the nodes' rows, and that insert, update and delete a node's row."""
+    query = _select_bodies(environment_id).where(TRACKED_NODES.c.node.in_(sa.bindparam("node_ids")))
     is_target = sa.and_(TRACKED_NODES.c.environment == environment_id, TRACKED_NODES.c.node == sa.bindparam("node_id"))
     return (
-        query,
+        query.order_by(TRACKED_NODES.c.node).with_for_update(),
         sa.insert(TRACKED_NODES),
         sa.update(TRACKED_NODES).where(is_target),
         sa.delete(TRACKED_NODES).where(is_target),

@@ -284,9 +284,7 @@ def _explain_keys(node_id: str, node: TrackedNode) -> Iterator[Reason]:
         yield Reason(Status.BUILD, _PHRASES[FindingKind.PENDING], node_id, sources)
     for entry in node.unread_keys:
         yield Reason(Status.ACTIVE, _PHRASES[FindingKind.OVERRIDE_WITHOUT_EFFECT], node_id, entry.data_sources)
-    synced_keys = (entry for entry in node.synced_keys if entry.digest != NOT_WRITTEN)
-    undeployed = ((entry.state, entry.data_sources) for entry in synced_keys if entry.state.is_outstanding)
-    for state, data_sources in dict.fromkeys(undeployed):
+    for state, data_sources in node.undeployed_sources:
         is_certain = state is DeploymentState.WAITING
         text = _PHRASES[FindingKind.NOT_DEPLOYED] if is_certain else "changes are synced but may not be deployed"
         yield Reason(Status.ACTIVE, text, node_id, data_sources)

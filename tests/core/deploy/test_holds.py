@@ -281,7 +281,7 @@ def test_success_on_a_selected_node_leaves_nothing_held(computes: MemoryCloud, i
 @pytest.mark.parametrize("is_synced", [False, True])
 def test_master_that_has_lost_its_state_takes_no_override_away(computes: MemoryCloud, is_synced: bool) -> None:
     deploy_values(computes, {"workers": 4})
-    computes.tracker.store.update(dict.fromkeys)
+    computes.tracker.store.update(computes.tracker.store.load(), dict.fromkeys)
     if is_synced:
         computes.sync("123")
     deploy_values(computes, {OPTION: BAD})

@@ -108,7 +108,7 @@ def test_lost_state_needs_a_batch(computes: MemoryCloud) -> None:
     deploy(computes, "workers", 9)
     computes.override("workers", FUEL_WORKERS, "1")
     computes.sync("1")
-    computes.tracker.store.update(dict.fromkeys)
+    computes.tracker.store.update(computes.tracker.store.load(), dict.fromkeys)
     assert list_due(computes) == {"workers"}
 
 

@@ -15,9 +15,11 @@ def test_rows_are_updated_per_environment_and_the_stamp_follows(store_database: 
     for target in (store, other_store):
         target.update(lambda _: dict.fromkeys("123", row))
     stamp = store.read_stamp()
-    store.update(lambda _: {"1": row})
+    store.update(["1"], lambda _: {"1": row})
     assert store.read_stamp() == stamp
-    store.update(lambda bodies: {"1": TrackedRow(bodies["1"] + b"b", DeploymentCounts(deployed=2)), "2": None})
+    store.update(
+        ["1", "2"], lambda bodies: {"1": TrackedRow(bodies["1"] + b"b", DeploymentCounts(deployed=2)), "2": None}
+    )
     assert store.read_stamp() != stamp
     assert (store.load(), store.count_keys()) == (
         {"1": b"ab", "3": b"a"},

@@ -134,7 +134,7 @@ def test_file_is_current_once_its_node_is_deployed(cloud: WatchedCloud) -> None:
         return rows
 
     tracker = DeploymentTracker(cloud.reader.history.database, 1)
-    tracker.store.update(store_verdicts)
+    tracker.store.update(tracker.store.load(), store_verdicts)
     assert cloud.list_unfinished_files() == {"3/globals": "synced"}
     view = list_overrides(cloud.reader, 1, OverridesQuery())
     macros: Any = get_jinja_environment().get_template("macros.html").module

@@ -8,12 +8,13 @@ sync, which show whether a key is pending or synced. A ledger contains only dige
 import sys
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import NamedTuple
 
 import msgspec
 
 from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.blocks import hash_block
+from configdb_sync.basics.common.blocks import hash_block, is_large
 from configdb_sync.basics.common.jsonvalues import ABSENT, Absent, Document, Json, Serializable
 from configdb_sync.basics.hiera.keys import KeyPath
 
@@ -22,7 +23,17 @@ _DIGEST_LENGTH = 24
 
 def compute_digest(value: Serializable | Absent) -> str:
     """Return the short digest that represents a value in a ledger. The digest of ``ABSENT`` is an empty string."""
-    return "" if value is ABSENT else sys.intern(hash_block(value)[:_DIGEST_LENGTH])
+    if isinstance(value, int | str) and not is_large(value):
+        return _digest_scalar(value)
+    return "" if value is ABSENT else _digest_value(value)
+
+
+def _digest_value(value: Serializable) -> str:
+    return sys.intern(hash_block(value)[:_DIGEST_LENGTH])
+
+
+_digest_scalar = lru_cache(maxsize=4096, typed=True)(_digest_value)
+"""Most overrides give many nodes the same scalar, which a sync digests several times for each node."""
 
 
 class BlockDigest(NamedTuple):

@@ -2,7 +2,7 @@
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from datetime import datetime
 from functools import cached_property
@@ -94,6 +94,22 @@ class RuleSet:
         """The ``leaves`` of all rules."""
         return list(iter_rule_leaves(self.rules))
 
+    def select_active(self, node: Node, now: datetime, keys: Collection[str] | None = None) -> list[Rule]:
+        """Like ``select_active_rules``, but skip other nodes' rules, and those outside the top-level ``keys``."""
+        groups = (self._leaves_by_owner.get(owner, ()) for owner in (None, node.id, *node.levels))
+        leaves = (leaf for group in groups for leaf in group if keys is None or leaf.key[0] in keys)
+        return select_active_rules(leaves, node, now)
+
+    @cached_property
+    def _leaves_by_owner(self) -> Mapping[Hashable, Sequence[Rule]]:
+        """The leaves by the node ID or the level that their scope names, and all others under None."""
+        leaves: dict[Hashable, list[Rule]] = defaultdict(list)
+        for leaf in self.leaves:
+            scope = leaf.scope
+            level = scope.levels[-1] if scope.is_level and scope.levels else None
+            leaves[scope.name if scope.kind == "node" else level].append(leaf)
+        return leaves
+
     @cached_property
     def _rules_by_level(self) -> Mapping[LevelPath, Sequence[Rule]]:
         rules = defaultdict(list)
@@ -155,7 +171,7 @@ class RuleSet:
         if node is None:
             return [*(rule for rule in self.leaves if not rule.is_expired(now)), *self.held_rules]
         held_rules = (rule for hold in self.holds for rule in hold.get_copies(node).rules if rule.scope.matches(node))
-        return [*select_active_rules(self.rules, node, now), *held_rules]
+        return [*self.select_active(node, now), *held_rules]
 
     def is_same_version(self, other: RuleSet) -> bool:
         """Return whether two copies of an environment's rules have the same revision, holds and failed values."""

@@ -47,7 +47,7 @@ class Scope:
         """Whether this is the scope of a raw override."""
         return self.kind in {"level", "node-level"}
 
-    @property
+    @cached_property
     def levels(self) -> LevelPath:
         """The level of a raw override's document."""
         return parse_level_path(self.name)

@@ -1,7 +1,7 @@
 """Apply a change request in memory: validate it, update the holds, and preview its effect on the nodes."""
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial, reduce
 from itertools import chain
@@ -49,7 +49,7 @@ from configdb_sync.core.overrides.validate.rules import (
 )
 from configdb_sync.core.overrides.validate.validator import list_implied_names
 from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_reason
-from configdb_sync.core.overrides.view import OverrideView
+from configdb_sync.core.overrides.view import OverrideView, share_by_group
 from configdb_sync.core.readers.model import ReaderMap
 
 
@@ -149,7 +149,7 @@ class ChangePlanner(OverrideView):
         request.check(change)
         return change
 
-    def _plan(self, request: ChangeRequest, adoption: Adoption, *, is_damaged: bool) -> Plan:
+    def _plan(self, request: ChangeRequest, adoption: Adoption, *, is_damaged: bool, may_repeat: bool = True) -> Plan:
         current = adoption.rule_set
         entries = list(request.edit(current))
         proposals = [entry for entry in entries if isinstance(entry, Proposal)]
@@ -165,11 +165,8 @@ class ChangePlanner(OverrideView):
                 check_proposal(proposal, self.inventory, self.storage.data_sources)
 
         # A requested rule is a target even if it is unchanged, because its state is reported.
-        edited_rules = {*current.rules}.symmetric_difference(other_rules).union(proposal.rule for proposal in proposals)
-        edited = {*(Target(rule.scope, rule.key[0], rule.id.data_source) for rule in edited_rules), *request.discarded}
-        for rule in edited_rules:
-            edited.update(Target(rule.scope, key[0]) for _, key in (*rule.implied, *list_implied_names(rule)))
-        edited.update(Target(Scope.for_levels(block.levels, 0), block.key) for block in request.blocks)
+        changed_rules = {*current.rules}.symmetric_difference(other_rules)
+        edited = _list_targets(request, changed_rules.union(proposal.rule for proposal in proposals))
         concerns_holds = not current.watched_keys.isdisjoint(target.key for target in edited)
         # The change may create or delete a hold, which affects all of its keys on any node.
         targets = {
@@ -177,7 +174,13 @@ class ChangePlanner(OverrideView):
             *current.unfinished,
             *(Target(ALL_NODES, key) for key in current.watched_keys if concerns_holds),
         }
-        stored_data = self.read_targets(targets)
+        # Tools repeat their requests. If nothing changes, one node can stand for all equivalent nodes.
+        is_repeat = may_repeat and not (concerns_holds or current.unfinished or request.values or request.discarded)
+        is_repeat = is_repeat and len(entries) == len(current.rules) and not _select_new_values(proposals, current)
+        selected = self.select_nodes(targets)
+        groups = self.choose_representatives(selected, current, keys=list_keys(targets)) if is_repeat else {}
+        selected = [node for node in selected if groups.get(node.id, node) is node]
+        stored_data = list(self.read_nodes(selected, list_keys(targets)))
         node_data = [reduce(NodeData.with_values, request.values, data) for data in stored_data]
 
         requested, secret_keys = self._validate(proposals, current, node_data)
@@ -203,6 +206,10 @@ class ChangePlanner(OverrideView):
         reported = [shown for rule in rule_set.rules if rule.id in reported_ids for shown in rule.shown]
         preview = self._preview(request, rule_set, reported, stored_data, node_data)
         nodes = [data.node for data in node_data]
+        if len(groups) > len(selected):
+            if is_changed or preview.value_changes:
+                return self._plan(request, adoption, is_damaged=is_damaged, may_repeat=False)
+            preview, nodes = _extend_to_groups(preview, groups), self.select_nodes(targets)
         if is_changed:
             change = add_key_changes(change, preview.masker, nodes, preview.value_changes)
             rule_set = replace(rule_set, history=(*rule_set.history[:-1], change))
@@ -312,6 +319,21 @@ class ChangePlanner(OverrideView):
                     warnings[warning] = [node.id for node in affected_nodes]
         can_deploy = self.has_nailgun and any(nodes_by_rule.values())
         return replace(result, readers=readers, warnings=warnings, can_deploy=can_deploy)
+
+
+def _list_targets(request: ChangeRequest, edited_rules: Iterable[Rule]) -> set[Target]:
+    targets = {*request.discarded, *(Target(Scope.for_levels(block.levels, 0), block.key) for block in request.blocks)}
+    for rule in edited_rules:
+        targets.add(Target(rule.scope, rule.key[0], rule.id.data_source))
+        targets.update(Target(rule.scope, key[0]) for _, key in (*rule.implied, *list_implied_names(rule)))
+    return targets
+
+
+def _extend_to_groups(result: ChangeResult, groups: Mapping[str, Node]) -> ChangeResult:
+    """Return a result with each node's states and warnings, given those of the node that represents its group."""
+    statuses = tuple(replace(status, nodes=share_by_group(groups, status.nodes)) for status in result.statuses)
+    warnings = {warning: list(share_by_group(groups, dict.fromkeys(ids))) for warning, ids in result.warnings.items()}
+    return replace(result, statuses=statuses, warnings=warnings)
 
 
 def list_keys(targets: Iterable[Target]) -> set[str] | None:

@@ -11,8 +11,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cache, cached_property
-from itertools import combinations
+from functools import cache, cached_property, partial
+from itertools import takewhile
+from operator import is_not
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -31,7 +32,7 @@ from configdb_sync.core.overrides.model.failures import ChangedLeaf, ChangedValu
 from configdb_sync.core.overrides.model.holds import HeldChanges, apply_holds, select_overlapping
 from configdb_sync.core.overrides.model.ledger import Dispute, KeyDigest, Ledger, compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.model.rules import Rule, select_active_rules
+from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.options.node_services import is_service_missing
 from configdb_sync.core.overrides.options.service_options import PRESENT, strip_ensure_present
 from configdb_sync.core.overrides.render.derived_values import DERIVED_KEYS, INPUTS_WITH_DEFAULTS, OPTIONAL_INPUTS
@@ -41,6 +42,9 @@ from configdb_sync.errors import ConcurrentChangeError
 
 NEW_KEY_SOURCE = "override/node"
 """The data source that receives service options and new top-level keys."""
+
+_INDEPENDENT_OF_STORAGE = {"effective", "applied", "applied_index", "digests", "targets", "_parts"}
+"""The cached properties of a ``Rendering`` that depend neither on the stored blocks nor on the ledger."""
 
 type Blocks = dict[str, Json]
 """The values of one top-level key, by data source."""
@@ -184,7 +188,9 @@ class Rendering:
     def assume_stored(self, ledger: Ledger) -> Rendering:
         """Return a copy of the rendering that behaves as if its blocks and ``ledger`` were already stored."""
         rendered = {source: self.get_blocks_to_store(source) for source in self.overrides}
-        return replace(self, data=replace(self.data, rendered=rendered, ledger=ledger))
+        copy = replace(self, data=replace(self.data, rendered=rendered, ledger=ledger))
+        vars(copy).update((name, vars(self)[name]) for name in _INDEPENDENT_OF_STORAGE & vars(self).keys())
+        return copy
 
     def is_changed(self, source: str) -> bool:
         """Return whether a data source's rendered blocks differ from the stored ones."""
@@ -256,7 +262,7 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
 
 def _render_with_holds(data: NodeData, rule_set: RuleSet, now: datetime, raw_rules: Sequence[Rule]) -> Rendering:
     node = data.node
-    current = render_overrides(data, select_active_rules(rule_set.rules, node, now), raw_rules)
+    current = render_overrides(data, rule_set.select_active(node, now, data.keys), raw_rules)
     holds = [hold for hold in rule_set.holds if node.id not in hold.free_ids]
     kept = {*apply_holds(current.rules, holds, node)} if holds else None
     if kept is None or kept == {*current.rules}:
@@ -610,9 +616,11 @@ def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
     """
     node_keys = [rule.key for rule in rules if rule.scope.kind in {"node", "node-level"}]
     role_rules = [rule for rule in rules if rule.scope.kind == "role"]
-    for first, second in combinations(sorted(role_rules, key=lambda rule: len(rule.key)), 2):
-        if first.scope == second.scope or not is_prefix(first.key, second.key):
-            continue
+    if len({rule.scope for rule in role_rules}) < 2:
+        return
+    index = KeyIndex(sorted(role_rules, key=lambda rule: len(rule.key)))
+    earlier = {rule: takewhile(partial(is_not, rule), index.find_containing(rule.key)) for rule in role_rules}
+    for first, second in ((other, rule) for rule in role_rules for other in earlier[rule] if other.scope != rule.scope):
         if first.data_source and second.data_source and first.data_source != second.data_source:
             continue
         if any(is_prefix(key, second.key) for key in node_keys):

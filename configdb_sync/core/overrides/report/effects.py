@@ -44,17 +44,8 @@ def compute_state(
     """
     if rendering.data.node.id in missing_ids:
         return NodeState(State.MISSING)
-    if rule in rendering.ignored:
-        return _build_held_state(rendering, rule.key)
-    blocked_or_shadowed = _get_blocked_or_shadowed_state(rendering, rule) or _get_overruled_option_state(
-        rendering, rule
-    )
-    if blocked_or_shadowed:
-        return blocked_or_shadowed
-    hidden_results = find_hidden_results(rendering, rule.key)
-    causes = [next((item for item in results if item.is_certain), None) for results in hidden_results.values()]
-    if causes and all(causes):
-        return NodeState(State.SHADOWED, str(causes[0]))
+    if state := find_ineffective_state(rendering, rule):
+        return state
     state = compute_key_state(rendering, rule.key, deployment)
     documents = rendering.data.values, rendering.effective
     if is_json_equal(*(_get_values_by_source(get_blocks(files, rule.key[0]), rule.key) for files in documents)):
@@ -62,7 +53,18 @@ def compute_state(
     if find_hidden_list_sources(rendering, rule):
         state = replace(state, hides_list_change=True)
     gaps = rendering.data.find_competing_gaps(rendering.effective, rule.key, rule.target)
-    return replace(state, may_be_shadowed=True) if gaps or hidden_results else state
+    return replace(state, may_be_shadowed=True) if gaps or find_hidden_results(rendering, rule.key) else state
+
+
+def find_ineffective_state(rendering: Rendering, rule: Rule) -> NodeState | None:
+    """Return a rule's state if it is held, blocked or shadowed on a node. This is the cheaper half of its state."""
+    if rule in rendering.ignored:
+        return _build_held_state(rendering, rule.key)
+    if state := _get_blocked_or_shadowed_state(rendering, rule) or _get_overruled_option_state(rendering, rule):
+        return state
+    hidden_results = find_hidden_results(rendering, rule.key)
+    causes = [next((item for item in results if item.is_certain), None) for results in hidden_results.values()]
+    return NodeState(State.SHADOWED, str(causes[0])) if causes and all(causes) else None
 
 
 def combine_states(states: Sequence[NodeState]) -> NodeState:

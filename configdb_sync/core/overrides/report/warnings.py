@@ -34,7 +34,7 @@ from configdb_sync.core.overrides.render.desired_options import find_blocking_en
 from configdb_sync.core.overrides.render.hidden_results import find_hidden_results
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, is_for_missing_service
-from configdb_sync.core.overrides.report.effects import compute_state, find_hidden_list_sources
+from configdb_sync.core.overrides.report.effects import compute_state, find_hidden_list_sources, find_ineffective_state
 from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, State
 
 CHANGED_LIST_HINT = (
@@ -98,8 +98,8 @@ def find_state_warnings(rendering: Rendering, overrides: Iterable[Rule] | None =
         overrides = rendering.rules
         yield from find_blocking_entry_warnings(rendering)
     for override in overrides:
-        node_state = compute_state(rendering, override)
-        if not node_state.is_problem or node_state.is_held:
+        node_state = find_ineffective_state(rendering, override)
+        if node_state is None or not node_state.is_problem or node_state.is_held:
             continue
         kind = WarningKind.BLOCKED if node_state.state is State.BLOCKED else WarningKind.SHADOWED
         yield OverrideWarning(kind, override.key, f"{override} is {node_state}", override.scope, override.data_source)

@@ -91,6 +91,9 @@ class OverrideStorage:
     definitions: Mapping[str, int]
     clock: Clock = field(default_factory=SystemClock)
     _converted: dict[str, RuleSet] = field(default_factory=dict, init=False, repr=False, compare=False)
+    _last_parsed: list[tuple[Document, RuleSet]] = field(
+        default_factory=lambda: [({}, NO_RULES)], init=False, repr=False, compare=False
+    )
 
     @classmethod
     def open(cls, client: ConfigDBClient, environment_id: int) -> OverrideStorage:
@@ -154,7 +157,11 @@ class OverrideStorage:
     def parse_rules(self, document: Document) -> RuleSet:
         """Parse a rules document of any format. Raises ``DamagedRulesError`` or ``NewerFormatError``."""
         if not conversion.is_outdated(document):
-            return RuleSet.from_document(document)
+            # A command reads the rules several times. The client then returns the same blocks, which compare quickly.
+            last_document, rule_set = self._last_parsed[0]
+            if not is_json_equal(document, last_document):
+                _, rule_set = self._last_parsed[0] = document, RuleSet.from_document(document)
+            return rule_set
         # The conversion reads every level, so it is not repeated.
         if (digest := hash_value(document)) not in self._converted:
             self._converted[digest] = conversion.convert_rules(document, self, self.clock.now())
@@ -249,7 +256,7 @@ class OverrideStorage:
             return False
         document = rule_set.trim_history().to_document()
         # Dataclasses do not check their fields, and an unreadable document would stop every sync.
-        msgspec.convert(document, RuleSet)
+        self._last_parsed[0] = document, msgspec.convert(document, RuleSet)
         # If a response is lost, the retried request fails its precondition although the write succeeded. Read the
         # document back to find out.
         with suppress(PreconditionError):
@@ -301,7 +308,8 @@ class OverrideStorage:
         """
 
         def update_document(document: Document) -> dict[str, Json]:
-            return update(conversion.parse_ledger(document)).to_document()
+            ledger = conversion.parse_ledger(document)
+            return dict(document) if (updated := update(ledger)) == ledger else updated.to_document()
 
         address = self._build_address(levels, BOOKKEEPING_DATA_SOURCE)
         changes.update_document(

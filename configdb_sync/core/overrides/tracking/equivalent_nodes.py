@@ -10,19 +10,19 @@ reuses its result for the whole group. That result is computed in the usual way 
 This module performs no I/O.
 """
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable
 
 from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import Json, Serializable, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import get_value, is_overlapping
+from configdb_sync.core.inventory.keys import KeyIndex, get_value
 from configdb_sync.core.overrides.model.ledger import CopiedValue, KeyDigest, compute_digest
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.render.derived_values import iter_results
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering
-from configdb_sync.core.overrides.tracking.states import InputDigest, TrackedNode
+from configdb_sync.core.overrides.tracking.states import InputDigest, KeyCheck, TrackedNode
 
 _OPTION_KEYS = ((CONFIGURATION_KEY,), ("configuration_options",))
 """The top-level keys that together determine whether a service option is written."""
@@ -39,7 +39,20 @@ def digest_inputs(rendering: Rendering, tracked_keys: Iterable[KeyPath]) -> froz
     keys = _expand_option_keys(
         [*tracked_keys, *(entry.key for entry in entries), *(copy.input_key for copy in ledger.copied)]
     )
-    digests = [_digest_key(rendering, key) for key in keys if data.keys is None or key[0] in data.keys]
+    # Use the digests from the last sync. The watcher's observations are stored in `TrackedNode.check`, and can be
+    # discarded without the node being rendered again.
+    synced = KeyIndex(data.synced_digests)
+    may_equal_fuel = {
+        key[0]
+        for key, sources in rendering.targets.items()
+        for source in sources
+        if is_json_equal(get_value(data.values, (source, *key)), get_value(rendering.effective, (source, *key)))
+    }
+    digests = [
+        InputDigest(key, _digest_key(data, key, sorted(synced.find_overlapping(key))), key[0] in may_equal_fuel)
+        for key in keys
+        if data.has_key(key[0])
+    ]
     return frozenset(map(intern_value, [_digest_node(data), *digests]))
 
 
@@ -53,6 +66,23 @@ def has_input_digests(node: TrackedNode, rule_keys: Iterable[KeyPath]) -> bool:
         [*rule_keys, *(entry.key for entry in node.keys), *node.check.pending, *node.check.untracked]
     )
     return not node.check.is_missing and {(), *keys} <= {entry.key for entry in node.inputs}
+
+
+def select_keys(node: TrackedNode, top_level_keys: Collection[str] | None) -> TrackedNode:
+    """Return the part of a node's tracking data that decides whether it is equivalent to others in these keys."""
+    if top_level_keys is None:
+        return node
+    names = {name for (name,) in _expand_option_keys([(name,) for name in top_level_keys])}
+    check = node.check
+    return TrackedNode(
+        tuple(entry for entry in node.keys if entry.key[0] in names),
+        check=KeyCheck(
+            *(frozenset(key for key in keys if key[0] in names) for keys in (check.pending, check.untracked)),
+            check.seen,
+            check.is_missing,
+        ),
+        inputs=frozenset(entry for entry in node.inputs if not entry.key or entry.key[0] in names),
+    )
 
 
 def _expand_option_keys(keys: Collection[KeyPath]) -> set[KeyPath]:
@@ -78,19 +108,8 @@ def _digest_node(data: NodeData) -> InputDigest:
     )
 
 
-def _digest_key(rendering: Rendering, key: KeyPath) -> InputDigest:
-    data = rendering.data
+def _digest_key(data: NodeData, key: KeyPath, synced_entries: list[KeyDigest]) -> str:
     foreign = _follow_path(data.foreign, key[:1])
-    # Use the digests from the last sync. The watcher's observations are stored in `TrackedNode.check`, and can be
-    # discarded without the node being rendered again.
-    synced = data.synced_digests
-    synced_entries = sorted(entry for entry in synced if entry.key[0] == key[0] and is_overlapping(entry.key, key))
-    may_equal_fuel = any(
-        is_json_equal(get_value(data.values, (source, *path)), get_value(rendering.effective, (source, *path)))
-        for path, sources in rendering.targets.items()
-        if path[0] == key[0]
-        for source in sources
-    )
     digest = compute_digest([_follow_path(data.values, key), _follow_path(data.rendered, key), foreign, synced_entries])
     if hiding_values := [
         [block.data_source, *path, compute_digest(get_value(block.base_value, path[1:]))]
@@ -98,7 +117,7 @@ def _digest_key(rendering: Rendering, key: KeyPath) -> InputDigest:
         for path, _ in iter_results(key, block.key)
     ]:
         digest = compute_digest([digest, hiding_values])
-    return InputDigest(key, digest, may_equal_fuel)
+    return digest
 
 
 def _follow_path(documents: Documents, key: KeyPath) -> dict[str, Json]:
@@ -108,9 +127,9 @@ def _follow_path(documents: Documents, key: KeyPath) -> dict[str, Json]:
     """
     found: dict[str, Json] = {}
     for source, document in documents.items():
-        depth, value = 0, document
-        while depth < len(key) and isinstance(value, Mapping) and key[depth] in value:
-            depth, value = depth + 1, value[key[depth]]
-        if depth:
-            found[source] = [depth] if depth < len(key) and isinstance(value, Mapping) else [depth, value]
+        if key[0] in document:
+            depth, value = 1, document[key[0]]
+            while depth < len(key) and isinstance(value, dict) and key[depth] in value:
+                depth, value = depth + 1, value[key[depth]]
+            found[source] = [depth] if depth < len(key) and isinstance(value, dict) else [depth, value]
     return found

@@ -6,18 +6,21 @@ This module performs no I/O.
 """
 
 import logging
+import threading
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
 import msgspec
+from cachetools import LRUCache, cached
 
 from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyCheck, TrackedNode
 from configdb_sync.infrastructure.store.tracked_nodes import DeploymentCounts, TrackedRow
 
 _LOG = logging.getLogger(__name__)
+_MAX_CACHED_NODES = 1024
 _FIELD_TYPES = {field.name: field.type for field in msgspec.structs.fields(TrackedNode)}
 
 
@@ -41,23 +44,23 @@ def encode_node(node: TrackedNode) -> TrackedRow | None:
     )
 
 
-def decode_node(bodies: Mapping[str, bytes], node_id: str, *, with_inputs: bool = True) -> TrackedNode | None:
-    """Decode one node, or return None if its row is missing or damaged.
-
-    A caller that neither uses ``inputs`` nor stores the node can save most of the time with ``with_inputs=False``.
-    """
-    if node_id not in bodies:
-        return None
+def decode_node(bodies: Mapping[str, bytes], node_id: str) -> TrackedNode | None:
+    """Decode one node, or return None if its row is missing or damaged."""
     try:
-        texts = msgspec.json.decode(bodies[node_id], type=dict[str, msgspec.Raw])
-        names = (name for name in _FIELD_TYPES if name in texts and (with_inputs or name != "inputs"))
-        return TrackedNode(**{name: _decode_field(name, bytes(texts[name])) for name in names})
+        return _decode_body(bodies[node_id]) if node_id in bodies else None
     except msgspec.DecodeError, UnicodeDecodeError:
         _LOG.info("the tracked keys of node %s are damaged", node_id)
         return None
 
 
-@lru_cache(maxsize=64)
+@cached(LRUCache(_MAX_CACHED_NODES), key=lambda body: (len(body), hash(body)), lock=threading.Lock())
+def _decode_body(body: bytes) -> TrackedNode:
+    """The status needs all rows after every change. The key comes from the content, so the cache cannot go stale."""
+    texts = msgspec.json.decode(body, type=dict[str, msgspec.Raw])
+    return TrackedNode(**{name: _decode_field(name, bytes(texts[name])) for name in _FIELD_TYPES if name in texts})
+
+
+@lru_cache(maxsize=32)
 def _decode_field(name: str, text: bytes) -> Any:
     """Decode a field of ``TrackedNode``. Most nodes have the same overrides, and so can share the result."""
     value = msgspec.json.decode(text, type=_FIELD_TYPES[name])
@@ -65,9 +68,9 @@ def _decode_field(name: str, text: bytes) -> Any:
     return type(value)(map(intern_value, value)) if isinstance(value, tuple | frozenset) else value
 
 
-def decode_nodes(bodies: Mapping[str, bytes], *, with_inputs: bool = True) -> dict[str, TrackedNode]:
+def decode_nodes(bodies: Mapping[str, bytes]) -> dict[str, TrackedNode]:
     """Decode all nodes by ID, skipping damaged rows. See ``decode_node``."""
-    return {node_id: node for node_id in bodies if (node := decode_node(bodies, node_id, with_inputs=with_inputs))}
+    return {node_id: node for node_id in bodies if (node := decode_node(bodies, node_id))}
 
 
 class LazyNodes(Mapping[str, TrackedNode]):
@@ -75,12 +78,9 @@ class LazyNodes(Mapping[str, TrackedNode]):
 
     def __init__(self, bodies: Mapping[str, bytes]) -> None:
         self._bodies = bodies
-        self._nodes: dict[str, TrackedNode] = {}
 
     def __getitem__(self, node_id: str) -> TrackedNode:
-        if node_id not in self._nodes:
-            self._nodes[node_id] = decode_node({node_id: self._bodies[node_id]}, node_id) or TrackedNode()
-        return self._nodes[node_id]
+        return decode_node({node_id: self._bodies[node_id]}, node_id) or TrackedNode()
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._bodies)

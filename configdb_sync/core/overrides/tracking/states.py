@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from enum import StrEnum
+from functools import cached_property
 from typing import NamedTuple, Protocol
 
 import msgspec
@@ -356,7 +357,7 @@ class UnverifiedChange(msgspec.Struct, frozen=True):
     is_checked: bool = False
 
 
-class TrackedNode(msgspec.Struct, frozen=True):
+class TrackedNode(msgspec.Struct, frozen=True, dict=True):
     """The deployment tracking data that is stored for one node.
 
     Attributes:
@@ -396,15 +397,21 @@ class TrackedNode(msgspec.Struct, frozen=True):
         """The keys that are shown in listings and on the status page."""
         return tuple(entry for entry in self.keys if entry.is_listed)
 
-    @property
+    @cached_property
     def synced_keys(self) -> NodeKeys:
         """The keys that are known to be in a file that Hiera reads, and the listed removals."""
         return tuple(entry for entry in self._written_keys if not entry.is_unread)
 
-    @property
+    @cached_property
     def unread_keys(self) -> NodeKeys:
         """The keys that were written only to files that Hiera does not read."""
         return tuple(entry for entry in self._written_keys if entry.is_unread)
+
+    @cached_property
+    def undeployed_sources(self) -> Sequence[tuple[DeploymentState, frozenset[str]]]:
+        """The distinct states and data sources of the written ``synced_keys`` that are not known to be deployed."""
+        keys = (entry for entry in self.synced_keys if entry.digest != NOT_WRITTEN and entry.state.is_outstanding)
+        return tuple(dict.fromkeys((entry.state, entry.data_sources) for entry in keys))
 
     @property
     def _written_keys(self) -> NodeKeys:
@@ -419,4 +426,4 @@ class TrackedNode(msgspec.Struct, frozen=True):
         for forecast in sorted(self.expiries):
             if forecast.time <= now:
                 check = check.replace_pending(forecast.pending, [forecast.top_level_key])
-        return replace(self, check=check)
+        return self if check is self.check else replace(self, check=check)

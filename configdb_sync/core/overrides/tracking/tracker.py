@@ -38,6 +38,8 @@ from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore, TrackedRow
 lazy from configdb_sync.fuel.nailgun.client import NailgunClient
 
+_KNOWN_OUTSTANDING = (DeploymentState.WAITING, DeploymentState.RUNNING)
+
 type BatchKeys = Mapping[str, Collection[KeyChange]]
 """The changed keys in a ``deploy`` batch, by node ID."""
 
@@ -58,14 +60,14 @@ class DeploymentTracker:
         """The database store for the environment's tracked nodes."""
         return TrackedNodeStore(self.database, self.environment_id)
 
-    def load(self, *, with_inputs: bool = True) -> dict[str, TrackedNode]:
+    def load(self) -> dict[str, TrackedNode]:
         """Return the nodes by ID, as of the last refresh. Damaged rows are skipped, and the next sync replaces them."""
-        return decode_nodes(self.store.load(), with_inputs=with_inputs)
+        return decode_nodes(self.store.load())
 
     def load_counted(self) -> dict[str, TrackedNode]:
-        """Like ``load``, but without ``inputs``, and without the removed and erased nodes."""
+        """Like ``load``, but without the removed and erased nodes."""
         uncounted_ids = self.store.load_uncounted_ids()
-        return {node_id: node for node_id, node in self.load(with_inputs=False).items() if node_id not in uncounted_ids}
+        return {node_id: node for node_id, node in self.load().items() if node_id not in uncounted_ids}
 
     def load_lazily(self) -> Mapping[str, TrackedNode]:
         """Like ``load``, for a caller that may need only a few nodes. A damaged row gives an empty node."""
@@ -73,7 +75,7 @@ class DeploymentTracker:
 
     def list_keys(self) -> Deployments:
         """Return all tracked keys as of the last refresh."""
-        return {node_id: node.keys for node_id, node in self.load(with_inputs=False).items() if node.keys}
+        return {node_id: node.keys for node_id, node in self.load().items() if node.keys}
 
     def is_current(self, client: ConfigDBClient, now: datetime) -> bool:
         """Return whether the stored key states still match ConfigDB.
@@ -186,7 +188,7 @@ class DeploymentTracker:
     def delete_unused_versions(self) -> None:
         """Delete the stored overrides that no tracked key refers to. The caller must hold the environment lock."""
         if bodies := self.store.load_versions():
-            needed = select_needed(decode_versions(bodies), self.load(with_inputs=False).values())
+            needed = select_needed(decode_versions(bodies), self.load().values())
             self.store.delete_versions(bodies.keys() - needed)
 
     def select_covered(self, changes: BatchKeys, transaction_id: int) -> BatchKeys:
@@ -286,10 +288,12 @@ class DeploymentTracker:
         Call this method if Nailgun's history could not be read, because Fuel might have deployed the keys in the
         meantime.
         """
+        nodes = self.list_keys().items()
         self._update(
-            self.list_keys(),
+            [node_id for node_id, keys in nodes if any(entry.state in _KNOWN_OUTSTANDING for entry in keys)],
             lambda _, keys: tuple(
-                replace(entry, state=DeploymentState.UNKNOWN) if entry.state.is_outstanding else entry for entry in keys
+                replace(entry, state=DeploymentState.UNKNOWN) if entry.state in _KNOWN_OUTSTANDING else entry
+                for entry in keys
             ),
         )
 
@@ -317,9 +321,10 @@ class DeploymentTracker:
         if any(row is None or row.body != bodies[node_id] for node_id, row in rows.items()):
             # A row that a sync has changed meanwhile is left to the next refresh.
             self.store.update(
+                rows,
                 lambda current: {
                     node_id: row for node_id, row in rows.items() if current.get(node_id) == bodies[node_id]
-                }
+                },
             )
 
     def fetch_current_keys(self, nailgun: NailgunClient, find_batch_transaction: FindBatchTransaction) -> Deployments:
@@ -343,7 +348,7 @@ class DeploymentTracker:
             return {node_id: encode_node(update(node_id, node)) for node_id, node in _iter_nodes(bodies, node_ids)}
 
         if node_ids:
-            self.store.update(update_rows)
+            self.store.update(node_ids, update_rows)
 
 
 def predict_sync(keys: NodeKeys, rendering: Rendering, list_edited_keys: Callable[[], Collection[KeyPath]]) -> NodeKeys:

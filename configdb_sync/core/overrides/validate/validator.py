@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache, cached_property, partial
+from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, iter_scalars
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -41,6 +42,11 @@ from configdb_sync.core.overrides.validate.secret_values import (
 from configdb_sync.core.overrides.validate.values import UnknownKeyError, check_booleans
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.fuel.nodes.option_facts import OptionInspection
+
+
+class _RuleAtKey(NamedTuple):
+    key: KeyPath
+    rule: Rule
 
 
 @dataclass(frozen=True)
@@ -78,8 +84,19 @@ class Validator:
         return Interpolator(self._read_node, [*rules, *self.proposed], self.now)
 
     @cached_property
+    def _all_rules(self) -> Collection[Rule]:
+        return [*self.rule_set.rules, *self.proposed]
+
+    @cached_property
     def _proposed_index(self) -> KeyIndex[Rule]:
         return KeyIndex(self.proposed)
+
+    @cached_property
+    def _current_index(self) -> KeyIndex[_RuleAtKey]:
+        rules = self.rule_set.rules
+        return KeyIndex(
+            _RuleAtKey(key, rule) for rule in rules for key in (rule.key, *(key for _, key in rule.implied))
+        )
 
     @cached_property
     def _read_node(self) -> Callable[[Node], NodeData]:
@@ -170,7 +187,8 @@ class Validator:
         check_new_names(rule, nodes, read_samples, self.interpolator)
         # One change may set both a mapping and a key in it. A rule that is in the way is either taken over, or the
         # reason to refuse this one.
-        rules = [*self.rule_set.rules, *self._proposed_index.find_containing(rule.key[:-1])]
+        related = dict.fromkeys(entry.rule for entry in self._current_index.find_overlapping(rule.key))
+        rules = [*related, *self._proposed_index.find_containing(rule.key[:-1])]
         rule = validate_and_convert_value(
             # ConfigDB's API has no flag for a new key, so a raw document may have any keys.
             replace(proposal, new_key=True) if rule.scope.is_level else proposal,
@@ -201,7 +219,7 @@ class Validator:
                 )
         if not proposal.new_key:
             self._check_option_names(rule, members)
-        check_not_logged(rule, [*self.rule_set.rules, *self.proposed], is_secret)
+        check_not_logged(rule, self._all_rules, is_secret)
         return rule
 
     def _check_option_names(self, rule: Rule, nodes: Sequence[Node]) -> None:

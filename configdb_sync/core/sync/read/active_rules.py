@@ -14,7 +14,6 @@ from configdb_sync.core.overrides.adoption import Adoption
 from configdb_sync.core.overrides.model.history_entries import PURGE_ACTION
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.model.rules import select_active_rules
 from configdb_sync.core.overrides.model.secrets import build_masker
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render
@@ -133,7 +132,7 @@ class RunRules:
     def compute_digest(self, node: Node, rule_set: RuleSet | None = None) -> str:
         """Return a digest of the rules that apply to a node. Later syncs use it to detect changes to these rules."""
         rule_set = rule_set or self.rule_set
-        rules = select_active_rules(rule_set.rules, node, self.now)
+        rules = rule_set.select_active(node, self.now)
         # For list rules, the digest must include the rule's reason. Changing the reason clears the warning about a
         # changed list, and warnings are cached in the fingerprint.
         digests = [rule.digest if rule.lists else rule.effect_digest for rule in rules]
