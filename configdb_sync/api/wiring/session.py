@@ -80,6 +80,7 @@ class Session:
         environment_id: The environment whose plugin settings are included in ``settings``, if any.
         load_settings: A function that loads the settings for another environment.
         shared_client: A ConfigDB client to use instead of opening a new connection. The session does not close it.
+        shared_inventory: The inventory to use for its environment instead of reading it again. Only for queries.
         get_shared_database: Returns the state database that a service keeps open, to use instead of new connections.
         show_secrets: Disable masking. Set this only for read-only queries such as lookups, whose results are never
             stored.
@@ -96,6 +97,7 @@ class Session:
     environment_id: int | None = None
     load_settings: Callable[..., Settings] | None = field(default=None, repr=False)
     shared_client: ConfigDBClient | None = field(default=None, repr=False)
+    shared_inventory: Inventory | None = field(default=None, repr=False)
     get_shared_database: Callable[[], Database] | None = field(default=None, repr=False)
     show_secrets: bool = False
     nailgun_timeout: threading.Event | None = field(default=None, repr=False)
@@ -213,6 +215,8 @@ class Session:
 
         Raises ``UnknownNameError`` if the environment does not exist, or another ``ConfigDBError`` if a request fails.
         """
+        if self.shared_inventory and self.shared_inventory.addresses.environment == environment_id:
+            return self.shared_inventory
         with closing(self.open_database()) as database:
             removed_ids = RemovedNodeStore(database, environment_id).load()
             erased_ids = ErasedNodeStore(database, environment_id).load()

@@ -10,11 +10,10 @@ from configdb_sync.configdb.client.model import RevisionResponse
 from configdb_sync.configdb.server.environments import get_environment
 from configdb_sync.configdb.server.messages import ConfigDBRequest
 from configdb_sync.configdb.server.schema import documents, versions
-from configdb_sync.infrastructure.store.database import read_commit_stamp
+from configdb_sync.infrastructure.store.database import read_once_per_commit
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 
-_TOTALS_KEY = "revision_totals"
 _VALUES_ID = func.coalesce(documents.c.values_version_id, 0)
 _LAST_VERSION_ID = case(
     (documents.c.overrides_version_id > _VALUES_ID, documents.c.overrides_version_id), else_=_VALUES_ID
@@ -73,13 +72,7 @@ def _read_totals(connection: Connection, environment_id: int) -> Sequence[Sequen
     The query visits every document, which is too slow for tools that poll a large environment. Each connection
     therefore keeps the result until anything is committed to the database.
     """
-    stamp = read_commit_stamp(connection)
-    cached_stamp, totals_by_environment = connection.info.get(_TOTALS_KEY, (None, {}))
-    if stamp != cached_stamp:
-        totals_by_environment = {}
-        connection.info[_TOTALS_KEY] = stamp, totals_by_environment
-    if environment_id not in totals_by_environment:
-        parameters = {"environment": environment_id}
-        totals_by_environment[environment_id] = connection.execute(_SELECT_TOTALS, parameters).all()
-    totals: Sequence[Sequence[Any]] = totals_by_environment[environment_id]
-    return totals
+    parameters = {"environment": environment_id}
+    return read_once_per_commit(
+        connection, (documents, environment_id), lambda: connection.execute(_SELECT_TOTALS, parameters).all()
+    )

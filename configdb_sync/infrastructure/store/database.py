@@ -12,7 +12,7 @@ import copy
 import functools
 import itertools
 import weakref
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
@@ -77,6 +77,17 @@ def read_commit_stamp(connection: Connection) -> object:
         # The data version covers only the commits of other connections.
         return connection.exec_driver_sql("SELECT data_version, total_changes() FROM pragma_data_version").one()
     return connection.exec_driver_sql("SELECT txid_current_snapshot()::text").scalar_one()
+
+
+def read_once_per_commit[T](connection: Connection, key: Hashable, read: Callable[[], T]) -> T:
+    """Return ``read()``. The connection keeps the result under ``key`` until anyone commits a change."""
+    stamp = read_commit_stamp(connection)
+    if connection.info.get("commit_stamp") != stamp:
+        connection.info.update(commit_stamp=stamp, results={})
+    results: dict[Hashable, T] = connection.info["results"]
+    if key not in results:
+        results[key] = read()
+    return results[key]
 
 
 def get_dialect_insert(dialect: str) -> Callable[[sa.Table], Any]:
@@ -166,6 +177,7 @@ class Database:
             clock or SystemClock(), _OUTAGE_TIMEOUT_SECONDS, wait_at_startup=has_multiple_hosts(self.url)
         )
         self._write_counter = itertools.count(1)
+        self._version = [object()]  # The handles from `share` have the same list.
         self._read_engine = self._snapshot_engine = self._engine
         if self.is_postgresql:
             self._read_engine = self._engine.execution_options(isolation_level="AUTOCOMMIT")
@@ -215,6 +227,15 @@ class Database:
                 return result
 
         return self._run_with_retries(try_read, retry_on_conflict=False)
+
+    def read_version(self) -> object:
+        """Return a value that changes whenever anyone commits a change, and sometimes without a change."""
+
+        def renew() -> None:
+            self._version[0] = object()
+
+        self.read(lambda connection: read_once_per_commit(connection, "version", renew))
+        return self._version[0]
 
     def write[Result](
         self, callback: Callable[[Connection], Result], *, retry_on_conflict: bool = False, locks: Locks | None = None
