@@ -16,7 +16,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import generate_request_id
-from configdb_sync.infrastructure.store.database import Database, cache_statement
+from configdb_sync.infrastructure.store.database import Database, cache_statement, read_once_per_commit
 from configdb_sync.infrastructure.store.erased_nodes import select_erased_ids
 from configdb_sync.infrastructure.store.removed_nodes import select_removed_ids
 from configdb_sync.infrastructure.store.schema import FINGERPRINTS, OVERRIDE_VERSIONS, TRACKED_NODES, get_next_number
@@ -179,7 +179,12 @@ class TrackedNodeStore:
 
     def _sum_columns(self, names: tuple[str, ...], *, with_removed: bool) -> list[int]:
         query = _select_sums(self.environment_id, names, with_removed=with_removed)
-        return [int(total or 0) for total in self.database.read(lambda connection: connection.execute(query).one())]
+        # The query visits every node, which is too slow for tools that poll a large environment.
+        key = TRACKED_NODES, self.environment_id, names, with_removed
+        totals = self.database.read(
+            lambda connection: read_once_per_commit(connection, key, lambda: connection.execute(query).one())
+        )
+        return [int(total or 0) for total in totals]
 
 
 @cache_statement
