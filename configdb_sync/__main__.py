@@ -5,16 +5,17 @@ import gc
 from configdb_sync.basics.common.redaction import redact_tracebacks
 from configdb_sync.cli.main import main
 
-_GC_THRESHOLD = 20_000
-"""The number of allocations between garbage collections.
+_FIRST_GC_THRESHOLD, _GC_THRESHOLD = 400_000, 20_000
+"""The number of allocations before the first garbage collection, and between the later ones.
 
-With Python's default of 2,000, importing a command triggers dozens of collections.
+Importing a command creates no garbage, but would trigger dozens of collections.
 """
 
 
 def run() -> None:
     """Run the command line and exit with its exit code."""
-    gc.set_threshold(_GC_THRESHOLD)
+    gc.set_threshold(_FIRST_GC_THRESHOLD)
+    gc.callbacks.append(lambda *_: gc.set_threshold(_GC_THRESHOLD))
     redact_tracebacks()
     try:
         main()

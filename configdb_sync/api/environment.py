@@ -17,7 +17,6 @@ from configdb_sync.api.wiring.queries import add_option_values, open_stored_node
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tenant_setting import reject_other_tenant
 from configdb_sync.basics.common.clock import generate_run_id
-from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.keys import get_option_title
 from configdb_sync.basics.hiera.layers import LayerBuilder, PuppetCaller
 from configdb_sync.core.inventory.keys import parse_key
@@ -42,6 +41,7 @@ lazy from configdb_sync.api.wiring.runs import SyncJob
 lazy from configdb_sync.api.wiring.sources import find_last_source
 lazy from configdb_sync.api.wiring.tracking import find_running_batch
 lazy from configdb_sync.basics.common.stages import Stage
+lazy from configdb_sync.basics.hiera.documents import HieraReader
 lazy from configdb_sync.core.deploy.execute.rollout import RolloutListener
 lazy from configdb_sync.core.deploy.interruption import Interruption
 lazy from configdb_sync.core.deploy.plan import RolloutPlan

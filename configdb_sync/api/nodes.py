@@ -8,7 +8,6 @@ from pathlib import Path
 from configdb_sync.api.wiring.fuel_state import is_deleted_in_fuel
 from configdb_sync.api.wiring.override_access import open_editor, open_view
 from configdb_sync.api.wiring.session import Session
-from configdb_sync.api.wiring.sources import find_last_source, get_provider, list_nailgun_nodes
 from configdb_sync.core.inventory.discovery import iter_environment_ids
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Names, parse_names, parse_selection
@@ -17,8 +16,9 @@ from configdb_sync.core.overrides.report.results import OverrideStatus
 from configdb_sync.core.sync.cleanup.removed_nodes import ExistingNodes, ForgetResult, RemovedNodeCleaner
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
-from configdb_sync.operations.findings.lifecycle import record_deletion, record_removed_nodes
 from configdb_sync.operations.findings.store import FindingStore
+lazy from configdb_sync.api.wiring.sources import find_last_source, get_provider, list_nailgun_nodes
+lazy from configdb_sync.operations.findings.lifecycle import record_deletion, record_removed_nodes
 
 
 @dataclass(frozen=True)

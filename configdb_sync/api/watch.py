@@ -9,7 +9,6 @@ from datetime import timedelta
 from functools import partial
 from pathlib import Path
 
-from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.fuel_state import check_plugin, is_deleted_in_fuel
 from configdb_sync.api.wiring.option_drift_check import check_option_edits
 from configdb_sync.api.wiring.override_access import open_view
@@ -39,6 +38,7 @@ from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import publish_all_statuses
 from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport, read_stored_report
 from configdb_sync.operations.watch.round import Watch, WatchLimits
+lazy from configdb_sync.api.environment import Environment
 
 _LOG = logging.getLogger(__name__)
 _DEFAULT_PARALLEL = 2

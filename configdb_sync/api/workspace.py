@@ -8,7 +8,6 @@ from contextlib import closing
 from pathlib import Path
 from typing import Self
 
-from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.session import Session, open_session
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.settings import parsers
@@ -16,9 +15,9 @@ from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID, check_setti
 from configdb_sync.core.inventory.nodes import is_node_id
 from configdb_sync.core.inventory.selection import Names, Selection, parse_selection
 from configdb_sync.errors import SettingsError
-from configdb_sync.infrastructure.store.approvals import APPROVAL_LIFETIME_RUNS, Approvals
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.store import FindingStore
+lazy from configdb_sync.api.environment import Environment
 lazy from configdb_sync.api.history import History
 lazy from configdb_sync.api.status import export_status
 lazy from configdb_sync.api.tenants import Tenants
@@ -26,6 +25,7 @@ lazy from configdb_sync.api.wiring.fuel_state import is_deleted_in_fuel
 lazy from configdb_sync.api.wiring.node_selection import select_node_ids
 lazy from configdb_sync.api.wiring.sources import MCOLLECTIVE, read_environment_ids
 lazy from configdb_sync.fuel.nailgun.model import MASTER_UID
+lazy from configdb_sync.infrastructure.store.approvals import APPROVAL_LIFETIME_RUNS, Approvals
 lazy from configdb_sync.operations.status.views.environments import EnvironmentSummary
 
 __all__ = ["APPROVAL_LIFETIME_RUNS", "Workspace"]

@@ -15,7 +15,6 @@ from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.names import format_level_path
 from configdb_sync.basics.common.wording import Note, format_count, format_names, format_problems, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.cli import execution
 from configdb_sync.cli.formats import output_option, show_json, show_json_with_hints
 from configdb_sync.cli.help import CommandGroup, replace_parameter_names
 from configdb_sync.cli.options import (
@@ -44,6 +43,7 @@ from configdb_sync.core.overrides.report.results import OverrideOutput
 from configdb_sync.core.sync.cleanup.removed_nodes import ForgetResult, RemovedNode
 from configdb_sync.core.sync.report.outcome import get_plan_exit_code
 from configdb_sync.core.sync.report.outputs import ProblemOutput
+lazy from configdb_sync.cli import execution
 
 _CHANGE_SETTINGS = (*CONNECTION_SETTINGS, "tenant", "wait")
 

@@ -7,11 +7,11 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
-from configdb_sync.api.admin.services import ServiceDefinition, StartupCheck
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.settings import parsers
 from configdb_sync.basics.settings.loader import ENABLED_KEY, PARSERS
 from configdb_sync.errors import SettingsError
+lazy from configdb_sync.api.admin.services import ServiceDefinition, StartupCheck
 
 _EXCLUDED_PARAMETERS = frozenset(
     {*PARSERS, "settings_file", "help", "quiet", "debug", "service", "environments", "last", "output_format", "columns"}

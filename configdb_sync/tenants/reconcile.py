@@ -31,12 +31,12 @@ from configdb_sync.core.overrides.model.key_changes import drop_sources
 from configdb_sync.core.overrides.store.purge import purge_rules
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.sync.cleanup.purged_records import purge_records
-from configdb_sync.core.sync.upload_history import rewrite_uploads
 from configdb_sync.errors import SettingsError, UnsupportedError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.erasure import delete_stored_diffs
 from configdb_sync.infrastructure.store.uploads import UploadStore
 from configdb_sync.tenants import ownership, queries
+lazy from configdb_sync.core.sync.upload_history import rewrite_uploads
 
 
 @dataclass(frozen=True)

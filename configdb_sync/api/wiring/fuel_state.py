@@ -8,21 +8,21 @@ from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nailgun.model import NailgunNode
-from configdb_sync.fuel.nailgun.node_list import is_undeployed, may_be_unfinished
 from configdb_sync.fuel.plugin.fuel_settings import PLUGIN_NAME
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
-from configdb_sync.operations.findings.lifecycle import (
+from configdb_sync.operations.findings.model import FindingKind
+from configdb_sync.operations.findings.store import FindingStore
+lazy from configdb_sync.fuel.nailgun.client import NailgunClient
+lazy from configdb_sync.fuel.nailgun.node_list import is_undeployed, may_be_unfinished
+lazy from configdb_sync.operations.findings.lifecycle import (
     record_deletion,
     record_erased_nodes,
     record_existence,
     record_plugin_state,
     record_removed_nodes,
 )
-from configdb_sync.operations.findings.model import FindingKind
-from configdb_sync.operations.findings.store import FindingStore
-lazy from configdb_sync.fuel.nailgun.client import NailgunClient
 
 
 def is_deleted_in_fuel(session: Session, environment_id: int) -> bool:

@@ -2,7 +2,6 @@
 
 from functools import partial
 
-from configdb_sync.api.wiring.override_access import build_view
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -11,6 +10,7 @@ from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.infrastructure.store.lease import format_lease_name, read_leases
 from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.operations.status.publisher import publish_status
+lazy from configdb_sync.api.wiring.override_access import build_view
 
 
 def track_outside_changes(

@@ -11,7 +11,6 @@ from dataclasses import replace
 from functools import cache, partial
 
 from configdb_sync.api.wiring.fuel_state import check_nodes
-from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.api.wiring.tracking import open_tracker, track_changes
@@ -25,7 +24,8 @@ from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import lock_environment
-from configdb_sync.infrastructure.store.records import load_edited_keys, load_written_values
+lazy from configdb_sync.api.wiring.readers import load_reader_map
+lazy from configdb_sync.infrastructure.store.records import load_edited_keys, load_written_values
 
 
 @contextmanager

@@ -6,7 +6,6 @@ from contextlib import closing, suppress
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import update_status
-from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe_missed_stages
 from configdb_sync.errors import AccessError, ConfigDBSyncError, NailgunError
 from configdb_sync.infrastructure.store.database import Database
@@ -15,6 +14,7 @@ from configdb_sync.operations.findings.lifecycle import record_interrupted_batch
 from configdb_sync.operations.findings.model import ROLLOUT_KINDS
 from configdb_sync.operations.findings.notifications import update_notifications
 from configdb_sync.operations.findings.store import FindingStore
+lazy from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 
 _LOG = logging.getLogger(__name__)
 

@@ -13,7 +13,6 @@ from typing import Any
 from configdb_sync.api.wiring.fuel_state import check_plugin
 from configdb_sync.api.wiring.node_selection import select_node_ids
 from configdb_sync.api.wiring.override_access import open_editor
-from configdb_sync.api.wiring.readers import load_reader_map
 from configdb_sync.api.wiring.rollout_findings import check_stages, notify_fuel
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import NodeSource, can_forget_nodes, get_provider, open_source
@@ -46,6 +45,7 @@ from configdb_sync.infrastructure.store.runs import NO_SOURCE, RunInfo, RunJourn
 from configdb_sync.operations.findings.lifecycle import record_internal_errors, record_sync
 from configdb_sync.operations.findings.store import FindingStore
 from configdb_sync.tenants.task import TaskOwners
+lazy from configdb_sync.api.wiring.readers import load_reader_map
 lazy from configdb_sync.api.wiring.rollout_history import announce_unverified_changes, forget_reinstalled_nodes
 
 _LOG = logging.getLogger(__name__)

@@ -44,16 +44,17 @@ from configdb_sync.fuel.plugin.fuel_settings import (
 )
 from configdb_sync.infrastructure.http.session import NO_RETRIES, RetryPolicy
 from configdb_sync.infrastructure.http.transport import TransferLimits
-from configdb_sync.infrastructure.http.trust import Trust
 from configdb_sync.infrastructure.store.bootstrap import open_store
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.engine import with_key_file
 from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
 from configdb_sync.infrastructure.store.keyring import Keyring
-from configdb_sync.infrastructure.store.records import load_fqdns
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 lazy from configdb_sync.fuel.nailgun import connect as nailgun_connect
 lazy from configdb_sync.fuel.nailgun.client import NailgunClient
+lazy from configdb_sync.infrastructure.http.trust import Trust
+lazy from configdb_sync.infrastructure.store.records import load_fqdns
+lazy from configdb_sync.operations.status.history import VersionedCache
 lazy from configdb_sync.tenants.registry import Registry, open_registry
 
 MASTER = Master()
@@ -80,6 +81,7 @@ class Session:
         environment_id: The environment whose plugin settings are included in ``settings``, if any.
         load_settings: A function that loads the settings for another environment.
         shared_client: A ConfigDB client to use instead of opening a new connection. The session does not close it.
+        status_caches: What storing the status has computed, by database URL. Copies of the session share it.
         shared_inventory: The inventory to use for its environment instead of reading it again. Only for queries.
         get_shared_database: Returns the state database that a service keeps open, to use instead of new connections.
         show_secrets: Disable masking. Set this only for read-only queries such as lookups, whose results are never
@@ -101,6 +103,7 @@ class Session:
     get_shared_database: Callable[[], Database] | None = field(default=None, repr=False)
     show_secrets: bool = False
     nailgun_timeout: threading.Event | None = field(default=None, repr=False)
+    status_caches: dict[str, VersionedCache] = field(default_factory=dict, repr=False, compare=False)
     _databases: MutableMapping[Hashable, Database] = field(
         default_factory=WeakValueDictionary, repr=False, compare=False
     )

@@ -31,19 +31,19 @@ from configdb_sync.core.sync.read.from_files import FileSource
 from configdb_sync.core.sync.read.from_nailgun import NailgunSource
 from configdb_sync.core.sync.stages import format_note_log_line
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NailgunError, NodeError, SettingsError
-from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, read_config
 from configdb_sync.fuel.nailgun.client import NailgunClient
 from configdb_sync.fuel.nailgun.node_list import NailgunNodeList, get_skip_reason
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
-from configdb_sync.fuel.nodes.hiera_backend import BackendRemoval, RemovalRequest, remove_in_trees, remove_over_bus
 from configdb_sync.fuel.nodes.nailgun import NailgunNodes
 from configdb_sync.fuel.nodes.node_files import BUS_LOCATION, DIRECTORY_LOCATION_PREFIX, NAILGUN_LOCATION, Nodes
 from configdb_sync.fuel.nodes.selection import SelectedNodes
-from configdb_sync.fuel.nodes.services import NodeServices
 from configdb_sync.infrastructure.store.runs import RunStore
 lazy from configdb_sync.fuel.mcollective import transport
+lazy from configdb_sync.fuel.mcollective.bus_settings import BusLimits, BusSettings, read_config
 lazy from configdb_sync.fuel.mcollective.client import BusRpc
+lazy from configdb_sync.fuel.nodes.hiera_backend import BackendRemoval, RemovalRequest, remove_in_trees, remove_over_bus
 lazy from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
+lazy from configdb_sync.fuel.nodes.services import NodeServices
 
 MCOLLECTIVE = "mcollective"
 """The source that reads the nodes over the message bus. For a directory with this name, use ``./mcollective``."""

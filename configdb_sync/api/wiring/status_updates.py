@@ -16,4 +16,5 @@ def update_status(session: Session, environment_id: int) -> None:
 
 def store_status(session: Session, database: Database, environment_id: int) -> None:
     """Store an environment's current status in an open database. Raises ``StateError``."""
-    publisher.publish_status(history.StatusHistory(database, session.clock), environment_id)
+    cache = session.status_caches.setdefault(session.database_url, history.VersionedCache())
+    publisher.publish_status(history.StatusHistory(database, session.clock, cache=cache), environment_id)

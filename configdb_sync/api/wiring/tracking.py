@@ -13,7 +13,6 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import store_status, update_status
 from configdb_sync.basics.common.clock import generate_run_id
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
-from configdb_sync.core.deploy.journal import RolloutJournal
 from configdb_sync.core.overrides.editor import WriteAccess
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.store.storage import OverrideStorage
@@ -25,8 +24,13 @@ from configdb_sync.fuel.nailgun.transactions import find_running_id
 from configdb_sync.fuel.plugin.fuel_settings import build_no_nailgun_error
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import Lease, lock_rollout
-from configdb_sync.operations.findings.lifecycle import record_deployments, record_edited_values, record_held_changes
 from configdb_sync.operations.findings.store import FindingStore
+lazy from configdb_sync.core.deploy.journal import RolloutJournal
+lazy from configdb_sync.operations.findings.lifecycle import (
+    record_deployments,
+    record_edited_values,
+    record_held_changes,
+)
 
 _LOG = logging.getLogger(__name__)
 

@@ -4,16 +4,17 @@ import glob
 import re
 from collections.abc import Mapping
 from fnmatch import fnmatchcase
+from functools import lru_cache
 from typing import NamedTuple
 
 import msgspec
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.hiera.data_sources import SUFFIX
-from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.gaps import HierarchyGap
 from configdb_sync.basics.hiera.lookup import HieraVersion, MergeStrategy, split_template
 from configdb_sync.errors import DocumentError
+lazy from configdb_sync.basics.hiera.documents import HieraReader
 
 HIERA_DATADIR = "/etc/hiera"
 # Tuples, because the values that they are compared with may be unhashable.
@@ -58,8 +59,7 @@ class HieraLevel(NamedTuple):
 
         The value is None if the resulting path is invalid.
         """
-        path = "".join(self.parts[::2])
-        return None if _INVALID_PATH.search(path) else path + SUFFIX
+        return _get_file(self.parts)
 
     def may_read(self, file: str) -> bool:
         """Return whether Hiera might read ``file`` for this entry of ``hiera.yaml``.
@@ -72,6 +72,12 @@ class HieraLevel(NamedTuple):
         if self.is_resolved:
             return file == self.file
         return fnmatchcase(file, "*".join(map(glob.escape, self.parts[::2])) + SUFFIX)
+
+
+@lru_cache(maxsize=256)
+def _get_file(parts: tuple[str, ...]) -> str | None:
+    path = "".join(parts[::2])
+    return None if _INVALID_PATH.search(path) else path + SUFFIX
 
 
 class UnreadFile(msgspec.Struct, frozen=True):

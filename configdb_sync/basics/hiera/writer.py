@@ -28,7 +28,6 @@ from itertools import starmap
 
 from configdb_sync.basics.common.blocks import cache_large_blocks
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, check_storable, is_json_equal
-from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.basics.hiera.dumper import YamlStyle, dump_block
 from configdb_sync.basics.hiera.entry_text import edit_entry, list_aliases, move_changed_anchors, restore_entry
 from configdb_sync.basics.hiera.errors import build_document_error, format_error_path
@@ -36,6 +35,7 @@ from configdb_sync.basics.hiera.file_text import FileText, UnsupportedLayoutErro
 from configdb_sync.basics.hiera.splitter import BOM, decode
 from configdb_sync.basics.hiera.type_marks import inherit_block_marks, restore_key_type, restore_types, to_json
 from configdb_sync.errors import DocumentError
+lazy from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 
 ENTIRE_FILE = ""
 """The key in ``Rewrite.original_texts`` for the text of an entire file."""

@@ -15,10 +15,10 @@ from configdb_sync.infrastructure.http import tokens
 from configdb_sync.infrastructure.http.peer import Peer
 from configdb_sync.infrastructure.http.session import ApiSession, RetryPolicy, Timing
 from configdb_sync.infrastructure.http.transport import TransferLimits, Transport
-from configdb_sync.infrastructure.http.trust import Trust
-from configdb_sync.infrastructure.keystone.clouds import SERVICE_TYPE
 lazy from configdb_sync.infrastructure.http.connections import HttpTransport
+lazy from configdb_sync.infrastructure.http.trust import Trust
 lazy from configdb_sync.infrastructure.keystone import authentication
+lazy from configdb_sync.infrastructure.keystone.clouds import SERVICE_TYPE
 
 CATALOG = "catalog"
 

@@ -156,8 +156,15 @@ class _DocumentConverter(BaseConverter):
         return parse_document_path(value)
 
 
+class _MatchingRule(Rule):
+    """A rule that cannot build URLs. Every command would spend 3 % of its startup compiling that code."""
+
+    def _compile_builder(self, *_args: object, **_kwargs: object) -> Callable[..., tuple[str, str]]:
+        return lambda *_: ("", "")
+
+
 _URL_MAP = Map(
-    [Rule(route.pattern, endpoint=route, methods=route.methods) for route in ROUTES],
+    [_MatchingRule(route.pattern, endpoint=route, methods=route.methods) for route in ROUTES],
     merge_slashes=False,
     converters={
         "id": _IdConverter,

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from configdb_sync.basics.common.wording import format_names
-from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract_facts
 from configdb_sync.core.inventory.nodes import Node, select_nodes
 from configdb_sync.errors import DocumentError, NodeError
 from configdb_sync.fuel.nodes.node_files import Nodes, NodeSnapshot
+lazy from configdb_sync.basics.hiera.documents import HieraReader
 
 _LOG = logging.getLogger(__name__)
 

@@ -24,8 +24,8 @@ from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.validate.limits import check_growth, measure_rules
 from configdb_sync.core.overrides.validate.raw_blocks import describe_refusal, select_replaced_rules
 from configdb_sync.core.overrides.validate.rules import Proposal
-from configdb_sync.core.overrides.validate.validator import Validator
 from configdb_sync.errors import SettingsError
+lazy from configdb_sync.core.overrides.validate.validator import Validator
 
 _AUTHOR = "another tool"
 

@@ -6,7 +6,6 @@ from operator import attrgetter
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY
 from configdb_sync.basics.hiera import hierarchy
-from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.document_reader import DocumentReader
@@ -14,6 +13,7 @@ from configdb_sync.configdb.client.model import VALUES, StoredEnvironment
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import DocumentError, NodeError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot
+lazy from configdb_sync.basics.hiera.documents import HieraReader
 
 
 def read_node_settings(

@@ -22,13 +22,6 @@ from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.queries import comparison
 from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.node_settings import read_node_settings
-from configdb_sync.core.queries.node_values import (
-    NodeLookups,
-    NodeValuesPage,
-    VisibleSources,
-    look_up_values,
-    restrict_settings,
-)
 from configdb_sync.core.queries.results import Comparison, MissingKeyError, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
 from configdb_sync.core.queries.stored_keys import StoredKey, find_everywhere, find_stored_keys
@@ -36,6 +29,13 @@ from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import NodeError, SettingsError, UnknownNameError
 from configdb_sync.infrastructure.store.database import Database
 lazy from configdb_sync.core.overrides.view import OverrideView
+lazy from configdb_sync.core.queries.node_values import (
+    NodeLookups,
+    NodeValuesPage,
+    VisibleSources,
+    look_up_values,
+    restrict_settings,
+)
 lazy from configdb_sync.core.sync.cleanup.stored_data import OUT_OF_REACH, Place, iter_stored_data
 lazy from configdb_sync.infrastructure.store.text_search import list_tables_with_text
 

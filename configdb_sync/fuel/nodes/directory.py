@@ -141,7 +141,7 @@ class DirectoryNodes:
             tree_writing.remove_stale_temp_files(resolved.dir_fd, self._clock(), resolved.file_stat)
             descriptor = stack.enter_context(open_regular_file(resolved))
             open_file = tree_writing.inspect_file(descriptor, resolved.name, self._limits.file_bytes)
-            if open_file.sha256 != expected.sha256:
+            if open_file.content != expected.content:
                 raise node_files.build_changed_error()
             yield resolved, open_file
 

@@ -10,13 +10,12 @@ after the master has been reinstalled.
 
 import contextlib
 import errno
-import hashlib
 import os
 import re
 import secrets
 import stat
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from configdb_sync.errors import NodeFileError
 from configdb_sync.fuel.nodes.node_files import (
@@ -40,18 +39,18 @@ _CONTENT_BOUND_XATTRS = frozenset({"security.ima", "security.evm", "security.cap
 
 @dataclass(frozen=True)
 class OpenFile:
-    """An open file that is about to be replaced. Its ``stat`` result and digest were recorded when it was read."""
+    """An open file that is about to be replaced. Its ``stat`` result was recorded when its content was read."""
 
     descriptor: int
     name: str
     file_stat: os.stat_result
-    sha256: str
+    content: bytes = field(repr=False)
 
 
 def inspect_file(descriptor: int, name: str, max_bytes: int) -> OpenFile:
-    """Hash an open regular file of at most ``max_bytes`` bytes. Raises the errors of ``read_stable_content``."""
+    """Read an open regular file of at most ``max_bytes`` bytes. Raises the errors of ``read_stable_content``."""
     content, file_stat = read_stable_content(descriptor, max_bytes)
-    return OpenFile(descriptor, name, file_stat, hashlib.sha256(content).hexdigest())
+    return OpenFile(descriptor, name, file_stat, content)
 
 
 def replace(dir_fd: int, open_file: OpenFile, content: bytes) -> os.stat_result:
@@ -214,7 +213,7 @@ def _check_unchanged(dir_fd: int, open_file: OpenFile) -> None:
     is_same_file = (
         _get_stat_signature(entry_stat) == _get_stat_signature(open_file.file_stat) == _get_stat_signature(file_stat)
     )
-    if not is_same_file or hashlib.sha256(content).hexdigest() != open_file.sha256:
+    if not is_same_file or content != open_file.content:
         raise build_changed_error()
 
 

@@ -15,7 +15,6 @@ from configdb_sync.basics.common.optional_steps import Step, describe_failures
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import describe_outage
 from configdb_sync.basics.hiera.keys import format_key
-from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.readers.model import ReaderMap
@@ -55,6 +54,7 @@ from configdb_sync.operations.findings.overrides import (
 )
 from configdb_sync.operations.findings.store import DELETED, FORGOTTEN, FindingStore, WatchRound
 lazy from configdb_sync.core.deploy.execute.option_drift import OptionEdit
+lazy from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
 lazy from configdb_sync.core.sync.run import Run
 
 _RUN_KINDS = frozenset({FindingKind.RUN_FAILED, FindingKind.RUN_MISSING})

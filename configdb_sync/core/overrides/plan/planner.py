@@ -47,10 +47,10 @@ from configdb_sync.core.overrides.validate.rules import (
     check_proposal,
     check_services,
 )
-from configdb_sync.core.overrides.validate.validator import list_implied_names
 from configdb_sync.core.overrides.validate.values import InvalidRuleError, check_reason
 from configdb_sync.core.overrides.view import OverrideView, share_by_group
 from configdb_sync.core.readers.model import ReaderMap
+lazy from configdb_sync.core.overrides.validate.validator import list_implied_names
 
 
 class Plan(NamedTuple):

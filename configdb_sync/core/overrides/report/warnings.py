@@ -190,11 +190,11 @@ def find_gap_warnings(rendering: Rendering, overrides: Iterable[Rule]) -> Iterat
     for override in overrides:
         key = override.key
         gaps = rendering.data.find_competing_gaps(rendering.effective, key, override.target)
-        subject = f"the override of {format_key(key)} may be shadowed"
-        messages = [f"{subject}: {gap.description}" for gap in gaps[:1]]
-        messages += [f"{subject} by {item}" for items in find_hidden_results(rendering, key).values() for item in items]
-        if messages and compute_state(rendering, override).has_effect:
-            yield from (OverrideWarning(WarningKind.MAYBE_SHADOWED, key, message) for message in messages)
+        causes = [f": {gap.description}" for gap in gaps[:1]]
+        causes += [f" by {item}" for items in find_hidden_results(rendering, key).values() for item in items]
+        if causes and compute_state(rendering, override).has_effect:
+            subject = f"the override of {format_key(key)} may be shadowed"
+            yield from (OverrideWarning(WarningKind.MAYBE_SHADOWED, key, subject + cause) for cause in causes)
 
 
 def find_undeclared_source_warnings(data: NodeData) -> Iterator[OverrideWarning]:

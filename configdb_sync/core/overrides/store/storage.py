@@ -301,8 +301,8 @@ class OverrideStorage:
         *,
         reread: bool = False,
         known: TaggedDocument | None = None,
-    ) -> None:
-        """Apply ``update`` to a node's ledger, which records its rendered and synced overrides.
+    ) -> Document:
+        """Apply ``update`` to a node's ledger, and return the stored document.
 
         ``update`` is called again after a concurrent write. See ``changes.update_document`` for the other arguments.
         """
@@ -312,9 +312,9 @@ class OverrideStorage:
             return dict(document) if (updated := update(ledger)) == ledger else updated.to_document()
 
         address = self._build_address(levels, BOOKKEEPING_DATA_SOURCE)
-        changes.update_document(
+        return changes.update_document(
             self.client, address, update_document, kind=OVERRIDES, reason=RENDER_COMMENT, reread=reread, known=known
-        )
+        ).after
 
     def write_rendering(
         self, rendering: Rendering, revision: int, sources: Collection[str], comment: str = RENDER_COMMENT

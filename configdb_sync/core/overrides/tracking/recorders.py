@@ -18,16 +18,16 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.deployed_overrides import OverrideVersion, list_versions
-from configdb_sync.core.overrides.tracking.fuel_history import (
-    find_first_usable_id,
-    find_nodes_awaiting_main_stage,
-    find_wiped_nodes,
-)
 from configdb_sync.core.overrides.tracking.observations import ChangedNode, NodeObservation
 from configdb_sync.core.overrides.tracking.states import KeyCheck, TrackedNode
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.transitions import add_sync
 from configdb_sync.errors import ConfigDBSyncError
+lazy from configdb_sync.core.overrides.tracking.fuel_history import (
+    find_first_usable_id,
+    find_nodes_awaiting_main_stage,
+    find_wiped_nodes,
+)
 
 if TYPE_CHECKING:
     from configdb_sync.fuel.nailgun.client import NailgunClient

@@ -15,7 +15,6 @@ from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking import transitions
 from configdb_sync.core.overrides.tracking.count_validity import CountValidity
 from configdb_sync.core.overrides.tracking.deployed_overrides import decode_versions, select_needed
-from configdb_sync.core.overrides.tracking.fuel_history import FindBatchTransaction, FuelHistory
 from configdb_sync.core.overrides.tracking.observations import ChangedNode, NodeObservation, observe_keys
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary, KeyProgress
 from configdb_sync.core.overrides.tracking.rows import LazyNodes, decode_node, decode_nodes, encode_node
@@ -36,6 +35,7 @@ from configdb_sync.core.overrides.tracking.states import (
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore, TrackedRow
+lazy from configdb_sync.core.overrides.tracking.fuel_history import FindBatchTransaction, FuelHistory
 lazy from configdb_sync.fuel.nailgun.client import NailgunClient
 
 _KNOWN_OUTSTANDING = (DeploymentState.WAITING, DeploymentState.RUNNING)

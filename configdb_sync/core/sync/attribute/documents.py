@@ -162,7 +162,8 @@ def derive_file_values(
 
     Raises ``AmbiguousError`` if the file contains overrides whose base values have been lost.
     """
-    _prefetch_effective_data(source, remote, rules.rule_set)
+    if not remote.has_etags:
+        _prefetch_effective_data(source, remote, rules.rule_set)
     if has_lost_base_values(source, remote):
         return remove_unrecorded_overrides(source, options, rules.masker), ()
     node_values = derive_node_values(source, options.accept, options.ambiguity_winner)

@@ -16,8 +16,8 @@ from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN
 from configdb_sync.errors import StateError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.erased_nodes import ErasedNodeStore
-from configdb_sync.infrastructure.store.records import Record, load_written_values, update_records
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
+lazy from configdb_sync.infrastructure.store.records import Record, load_written_values, update_records
 
 
 def purge_records(

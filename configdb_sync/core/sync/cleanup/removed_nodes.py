@@ -29,14 +29,14 @@ from configdb_sync.core.overrides.plan.request import ChangeRequest
 from configdb_sync.errors import ConcurrentChangeError, ConfigDBSyncError, SettingsError
 from configdb_sync.fuel.nodes.node_files import NAILGUN_LOCATION
 from configdb_sync.infrastructure.store.database import Database
-from configdb_sync.infrastructure.store.records import (
+from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
+lazy from configdb_sync.infrastructure.store.records import (
     LOST_RECORD,
     Record,
     delete_node_records,
     load_environment_records,
     load_fqdns,
 )
-from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 
 _REASON = "the node is gone"
 

@@ -1,6 +1,6 @@
 """Read one node's documents from ConfigDB with as few requests as possible."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cached_property
 from typing import Literal
 
@@ -8,8 +8,9 @@ from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Json, hash_document, is_json_equal
 from configdb_sync.basics.common.names import HIERARCHY_KEY, LevelPath
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.level_merge import merge_levels
-from configdb_sync.configdb.client.model import Etags
+from configdb_sync.configdb.client.model import OVERRIDES, Etags, TaggedDocument
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.sync.read.configdb_environment import LevelDocuments, RemoteEnvironment
 from configdb_sync.core.sync.read.fingerprint import compute_state_digest
@@ -107,9 +108,19 @@ class RemoteNode:
             if definition_id is None or (etags and getattr(etags, kind) == EMPTY_DIGEST):
                 self._cache[data_source, kind] = {}
             else:
-                fetch = self._client.get_values if kind == "values" else self._client.get_overrides
-                self._cache[data_source, kind] = fetch(self._environment_id, self.levels, definition_id)
+                self._cache[data_source, kind] = self._read(definition_id, kind).document
         return self._cache[data_source, kind]
+
+    def _read(self, definition_id: int, kind: str) -> TaggedDocument:
+        reader = self._overrides if kind == OVERRIDES else DocumentReader(self._client, self._environment_id)
+        return reader.read(self.levels, definition_id, kind)
+
+    @cached_property
+    def _overrides(self) -> DocumentReader:
+        """A sync needs all of a node's overrides and its ledger, but only the values that have changed."""
+        reader = DocumentReader(self._client, self._environment_id, [OVERRIDES])
+        reader.fetch([self.levels])
+        return reader
 
     @property
     def has_etags(self) -> bool:
@@ -127,7 +138,14 @@ class RemoteNode:
         etags = self._etags.get(definition_id) if self._etags and definition_id is not None else None
         if not self._may_have_documents or (etags and etags.overrides == EMPTY_DIGEST):
             return Ledger()
-        return self._remote.overrides.read_ledger(self.levels)
+        return self._remote.overrides.read_ledger(self.levels, self._overrides)
+
+    def update_ledger(self, update: Callable[[Ledger], Ledger], *, is_written: bool) -> str:
+        """Store a change to the ledger, and return its new digest. ``is_written`` means that ``ledger`` is outdated."""
+        definition_id = self._remote.bookkeeping_id
+        is_known = self.has_etags and not is_written and self.ledger != Ledger()
+        known = self._read(definition_id, OVERRIDES) if definition_id is not None and is_known else None
+        return self._client.hash_document(self._remote.overrides.update_ledger(self.levels, update, known=known))
 
     @property
     def hierarchy(self) -> Json:

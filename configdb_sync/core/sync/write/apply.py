@@ -11,6 +11,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 
+from msgspec import structs
+
 from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, dumps, is_json_equal
 from configdb_sync.basics.common.optional_steps import Step
@@ -226,11 +228,15 @@ class NodeApplier:
             )
 
     def _update_ledger(self, update: Callable[[Ledger], Ledger]) -> None:
-        remote_node, remote_environment = self.node.remote, self.context.remote
-        if remote_environment.bookkeeping_id is not None and update(remote_node.ledger) != remote_node.ledger:
-            remote_environment.overrides.update_ledger(remote_node.levels, update)
+        remote, bookkeeping_id = self.node.remote, self.context.remote.bookkeeping_id
+        if bookkeeping_id is not None and update(remote.ledger) != remote.ledger:
+            digest = remote.update_ledger(update, is_written=self.is_ledger_changed)
             self.is_ledger_changed = True
-            self.etags = None
+            if self.etags is not None and bookkeeping_id in self.etags:
+                self.etags = {
+                    **self.etags,
+                    bookkeeping_id: structs.replace(self.etags[bookkeeping_id], overrides=digest),
+                }
 
     def _upload_document(self, data_source: str) -> None:
         self.context.remote.check_created(data_source)
