@@ -12,6 +12,7 @@ from benchmarks.measurement import Measurement, Summary
 
 BENCHMARK_DIRECTORY = Path(__file__).resolve().parent
 PEERS = {
+    "first_stage": ("mcollective",),
     "hiera": ("hiera",),
     "mcollective": ("mcollective",),
     "scale_out": ("mcollective",),
@@ -90,8 +91,10 @@ def main() -> int:
     parser.add_argument("--full", action="store_true", help="use the sizes that the limits apply to")
     parser.add_argument("--check", action="store_true", help="like --full, and exit with 1 if a limit is missed")
     parser.add_argument("--output", type=Path, metavar="FILE", help="also write the measurements to FILE, as JSON")
-    parser.add_argument("--baseline", metavar="COMMIT", help="what `wide` compares with; the default is release 0.1.5")
-    parser.add_argument("--nodes", metavar="N", action="append", default=[], help="a size for `wide`; can be repeated")
+    parser.add_argument("--baseline", metavar="COMMIT", help="the commit to compare with; the default is release 0.1.5")
+    parser.add_argument(
+        "--nodes", metavar="N", action="append", default=[], help="a size for that comparison; repeatable"
+    )
     arguments = parser.parse_args()
     if unknown_names := sorted(set(arguments.names) - set(available_names)):
         parser.error(f"unknown benchmark {', '.join(unknown_names)}; choose from {', '.join(available_names)}")

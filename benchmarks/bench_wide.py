@@ -31,12 +31,18 @@ type Row = tuple[Case, float, float | None]
 """A case, its seconds, and those of the baseline."""
 
 
-def measure(full: bool) -> Iterator[Measurement]:
-    """Yield the ratio of each case at each size, and the growth of the costs that must be constant."""
+def parse_options() -> argparse.Namespace:
+    """Return the commit to compare with, and the numbers of nodes."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--baseline", default=BASELINE)
     parser.add_argument("--nodes", type=int, action="append")
     options, _ = parser.parse_known_args()
+    return options
+
+
+def measure(full: bool) -> Iterator[Measurement]:
+    """Yield the ratio of each case at each size, and the growth of the costs that must be constant."""
+    options = parse_options()
     seconds_by_size: dict[int, dict[Case, float]] = {}
     with tempfile.TemporaryDirectory() as directory:
         sources = CHECKOUT, export_commit(options.baseline, Path(directory))

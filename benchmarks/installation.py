@@ -31,7 +31,7 @@ class CaseError(Exception):
 
 def export_commit(commit: str, directory: Path) -> Path:
     """Write a commit's sources to a new directory, compile them, and return the directory."""
-    archive = subprocess.check_output(["git", "archive", commit, "configdb_sync", "deployment_scripts"], cwd=CHECKOUT)
+    archive = subprocess.check_output(["git", "archive", commit], cwd=CHECKOUT)
     with tarfile.open(fileobj=BytesIO(archive)) as tar:
         tar.extractall(directory, filter="data")
     subprocess.run([sys.executable, "-m", "compileall", "-q", directory / "configdb_sync"], check=True)

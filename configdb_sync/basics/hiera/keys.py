@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from functools import lru_cache
 
 import msgspec
 
@@ -46,6 +47,7 @@ class KeyedOutput(msgspec.Struct, frozen=True, kw_only=True):
             msgspec.structs.force_setattr(self, "option", option)
 
 
+@lru_cache(maxsize=4096)
 def parse_option_key(text: str) -> KeyPath | None:
     """Parse ``FILE:SECTION/OPTION`` into a key path, or return None if the text does not use this syntax.
 

@@ -375,13 +375,11 @@ class ConfigDBClient(BaseClient):
         first_line, *lines = body.removesuffix(b"\n").split(b"\n")
         index, members = msgspec.json.decode(first_line, type=BatchIndex), list(map(self._documents.load_member, lines))
         try:
-            documents = {
-                digest: TaggedDocument(dict(map(members.__getitem__, positions)), f'"{digest}"')
-                for digest, positions in index.contents.items()
-            }
             return {
-                ((level,) if any(level) else (), definition_id, kind): documents[digest]
-                for level, definition_id, kind, digest in index.documents
+                ((level,) if any(level) else (), definition_id, kind): TaggedDocument(
+                    dict(map(members.__getitem__, positions)), f'"{digest}"'
+                )
+                for level, definition_id, kind, digest, positions in index
             }
         except LookupError:
             raise ValueError("the body is incomplete") from None

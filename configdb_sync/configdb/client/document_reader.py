@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import batched
 
-from configdb_sync.basics.common.jsonvalues import Document
+from configdb_sync.basics.common.jsonvalues import Document, Json
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.configdb.client import level_merge
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -45,7 +45,7 @@ class DocumentReader:
             *self.client.get_with_etag(self.environment_id, levels, definition_id, kind)
         )
 
-    def read_level(self, levels: LevelPath, definition_id: int) -> tuple[Document, Document]:
+    def read_level(self, levels: LevelPath, definition_id: int) -> tuple[dict[str, Json], dict[str, Json]]:
         """Return the values and the overrides at a level."""
         return self.read(levels, definition_id, VALUES).document, self.read(levels, definition_id, OVERRIDES).document
 

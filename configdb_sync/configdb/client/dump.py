@@ -15,7 +15,7 @@ from pathlib import Path
 import msgspec
 
 from configdb_sync.basics.common import failpoints, formats, jsonvalues
-from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.redaction import describe_validation_error
@@ -23,6 +23,7 @@ from configdb_sync.basics.common.staging import create_staging_directory
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.configdb.client.changes import get_stored_format, read_document, require_environment
 from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, Component, DocumentAddress, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, SettingsError
 from configdb_sync.infrastructure.store.encryption import ColumnCipher
@@ -125,15 +126,10 @@ class EnvironmentExport:
 
     def iter_documents(self) -> Iterator[DumpEntry]:
         """Yield the non-empty documents, level by level."""
-        env = self._environment.id
-        for levels in self._level_paths:
-            etags_by_definition = self._client.get_etags(env, levels) or {}
+        reader = DocumentReader(self._client, self._environment.id)
+        for levels in reader.prefetch(self._level_paths, tuple):
             for name, definition in sorted(self._definitions.items()):
-                etags = etags_by_definition.get(definition.id)
-                if etags is not None and etags.values == etags.overrides == EMPTY_DIGEST:
-                    continue
-                values = self._client.get_values(env, levels, definition.id)
-                overrides = self._client.get_overrides(env, levels, definition.id)
+                values, overrides = reader.read_level(levels, definition.id)
                 if values or overrides:
                     yield DumpEntry(levels, name, values, overrides)
 

@@ -109,17 +109,12 @@ class Etags(msgspec.Struct, frozen=True):
     effective: str
 
 
-class BatchIndex(msgspec.Struct, frozen=True):
-    """The first line of a batch of documents.
+BatchIndex = list[tuple[tuple[str, str], int, str, str, list[int]]]
+"""The first line of a batch of documents.
 
-    Attributes:
-        documents: The level, definition ID, kind and digest of each document. The root level is ``("", "")``.
-        contents: For each digest, the positions of the document's top-level keys among the remaining lines.
-    """
-
-    documents: list[tuple[tuple[str, str], int, str, str]]
-    contents: dict[str, list[int]]
-
+It has each document's level, definition ID, kind and digest, and the positions of its top-level keys among the
+remaining lines. The root level is ``("", "")``.
+"""
 
 type DocumentBatch = dict[tuple[LevelPath, int, str], TaggedDocument]
 """Documents by innermost level, definition ID and kind."""

@@ -11,7 +11,7 @@ import msgspec
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
-from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, check_storable
+from configdb_sync.basics.common.jsonvalues import check_storable
 from configdb_sync.basics.common.names import INTERNAL_DATA_SOURCES
 from configdb_sync.configdb.client.model import BatchIndex
 from configdb_sync.configdb.server import schema
@@ -65,19 +65,19 @@ def _read(
     rows = connection.execute(_SELECT_DOCUMENTS, parameters)
     pairs = {((row.level, row.level_value), row.definition_id): DocumentPair.from_row(row) for row in rows}
     definitions = connection.execute(_SELECT_DEFINITIONS, parameters).all()
-    entries, version_ids, unwritten = [], {}, DocumentPair()
-    for level in levels:
-        for definition_id, name in definitions:
-            # The rules and their history are large, and have readers of their own.
-            for kind in () if level == ROOT and name in INTERNAL_DATA_SOURCES else kinds:
-                document = getattr(pairs.get((level, definition_id), unwritten), kind)
-                entries.append((level, definition_id, kind, document.digest))
-                if not document.is_empty:
-                    version_ids[document.digest] = document.version_id
-    texts = read_member_texts(connection, version_ids.values())
+    unwritten = DocumentPair()
+    documents = [
+        (level, definition_id, kind, getattr(pairs.get((level, definition_id), unwritten), kind))
+        for level in levels
+        for definition_id, name in definitions
+        # The rules and their history are large, and have readers of their own.
+        if level != ROOT or name not in INTERNAL_DATA_SOURCES
+        for kind in kinds
+    ]
+    texts = read_member_texts(connection, [document.version_id for *_, document in documents if not document.is_empty])
     positions: dict[str, int] = {}
-    contents = {
-        digest: [positions.setdefault(text, len(positions)) for text in texts[version_id]]
-        for digest, version_id in version_ids.items()
-    }
-    return BatchIndex(entries, {EMPTY_DIGEST: [], **contents}), positions
+    index = []
+    for level, definition_id, kind, document in documents:
+        lines = [positions.setdefault(text, len(positions)) for text in texts.get(document.version_id, ())]
+        index.append((level, definition_id, kind, document.digest, lines))
+    return index, positions

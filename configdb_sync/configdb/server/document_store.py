@@ -219,10 +219,10 @@ def write_document(
     """
     kind = path.kind
     location, row = resolve_path(connection, environment_id, path, kind, lock=True)
-    if row.id is None:
-        _insert_document_row(connection, location)
+    new_id = _insert_document_row(connection, location) if row.id is None else None
+    if row.id is None and new_id is None:
         location, row = resolve_path(connection, environment_id, path, kind, lock=True)
-    current = StoredDocument(row.version, row.digest, row.version_id)
+    current = StoredDocument() if new_id else StoredDocument(row.version, row.digest, row.version_id)
     if not preconditions.are_met(current.digest, exists=current.version > 0):
         raise build_precondition_error(kind, current.digest)
     content = transform(current)
@@ -231,7 +231,7 @@ def write_document(
     new_version = current.version + 1
     parameters = {
         **pack_content(content),
-        "document_id": row.id,
+        "document_id": new_id or row.id,
         "kind": kind,
         "number": new_version,
         "time": authorship.time,
@@ -243,7 +243,7 @@ def write_document(
         parameters["version_id"] = version_id = connection.execute(statement, parameters).scalar_one()
     write_blocks(connection, version_id, content)
     if authorship.comment == PURGE_COMMENT and is_bookkeeping_document(connection, location):
-        prune_versions(connection, row.id, kind, new_version - 1)
+        prune_versions(connection, new_id or row.id, kind, new_version - 1)
     elif new_version > request.limits.max_versions and new_version % _PRUNE_INTERVAL == 0:
         prune_versions(connection, row.id, kind, new_version - request.limits.max_versions)
     return StoredDocument(new_version, content.digest, version_id)
@@ -277,13 +277,13 @@ def _build_write_statements(dialect: str, kind: str) -> Sequence[Any]:
 
 @functools.cache
 def _build_document_insert(dialect: str) -> Any:
-    return get_dialect_insert(dialect)(_DOCUMENTS).on_conflict_do_nothing()
+    return get_dialect_insert(dialect)(_DOCUMENTS).on_conflict_do_nothing().returning(_DOCUMENTS.c.id)
 
 
-def _insert_document_row(connection: Connection, location: DocumentLocation) -> None:
-    """Insert a row with empty values and overrides. Do nothing if a concurrent writer has inserted the row."""
+def _insert_document_row(connection: Connection, location: DocumentLocation) -> int | None:
+    """Insert a row with empty values and overrides. Return its ID, or None if a concurrent writer has inserted it."""
     level, value = location.last_level
-    connection.execute(
+    document_id: int | None = connection.scalar(
         _build_document_insert(connection.dialect.name),
         {
             "environment_id": location.environment_id,
@@ -294,6 +294,7 @@ def _insert_document_row(connection: Connection, location: DocumentLocation) -> 
             "overrides_digest": EMPTY_DIGEST,
         },
     )
+    return document_id
 
 
 def is_bookkeeping_document(connection: Connection, location: DocumentLocation) -> bool:

@@ -13,6 +13,7 @@ import re
 import unicodedata
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Protocol
 
 from configdb_sync.errors import FileChangedError, NodeError, NodeFileError, NotDeployedError
@@ -267,9 +268,23 @@ def find_duplicate_paths(files: Mapping[str, NodeFile]) -> dict[str, NodeFileErr
     }
 
 
+class HashedContent(bytes):
+    """The content of a file, which keeps its digest. Hashing is one of the slowest steps of writing a large file."""
+
+    @cached_property
+    def sha256(self) -> str:
+        """The hexadecimal SHA-256 digest."""
+        return hashlib.sha256(self).hexdigest()
+
+
+def hash_content(content: bytes) -> str:
+    """Return the hexadecimal SHA-256 digest of a file's content."""
+    return content.sha256 if isinstance(content, HashedContent) else hashlib.sha256(content).hexdigest()
+
+
 def build_node_file(path: str, target: str, content: bytes, file_stat: os.stat_result) -> NodeFile:
     """Build a ``NodeFile`` from a file's content and ``stat`` result."""
-    return NodeFile(path, target, content, hashlib.sha256(content).hexdigest(), file_stat.st_mtime)
+    return NodeFile(path, target, content, hash_content(content), file_stat.st_mtime)
 
 
 ERRNO_HINTS = {

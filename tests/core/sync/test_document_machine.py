@@ -80,6 +80,8 @@ class Environment:
     def get_effective_digest(self, name: str) -> str:
         return hash_document(self.get_effective(name))
 
+    has_etags = False
+
     def infer_digests_from_effective(self, *_: object) -> None:
         pass
 

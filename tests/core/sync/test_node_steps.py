@@ -335,7 +335,13 @@ class TestFingerprints:
         master.set_overrides("globals", {"use_syslog": False, "added": "new"})
         path = master.format_url_path("globals", "overrides")
         stale_response = HttpResponse(200, {"content-type": "application/json"}, b'{"use_syslog": false}')
-        master.cli.interceptor = lambda request: stale_response if request.path.endswith(path) else None
+
+        def intercept(request):
+            if "/documents?" in request.path:
+                return HttpResponse(404)
+            return stale_response if request.path.endswith(path) else None
+
+        master.cli.interceptor = intercept
         assert master.sync().writes == 0
         master.cli.interceptor = None
         master.sync()

@@ -162,8 +162,7 @@ def derive_file_values(
 
     Raises ``AmbiguousError`` if the file contains overrides whose base values have been lost.
     """
-    if not remote.has_etags:
-        _prefetch_effective_data(source, remote, rules.rule_set)
+    _prefetch_effective_data(source, remote, rules.rule_set)
     if has_lost_base_values(source, remote):
         return remove_unrecorded_overrides(source, options, rules.masker), ()
     node_values = derive_node_values(source, options.accept, options.ambiguity_winner)
@@ -179,7 +178,7 @@ def _prefetch_effective_data(source: SourceDocument, remote: RemoteNode, rule_se
     data_source, document, record = source.data_source, source.document, source.record
     if record is None:
         remote.infer_digests_from_effective(data_source, None)
-    elif document is not None and record.is_plain and document.digest == record.values_digest:
+    elif not remote.has_etags and document is not None and record.is_plain and document.digest == record.values_digest:
         # An override that equals the base value is invisible in the effective data. Rendering rules requires the exact
         # overrides, so do not infer them if any rule is involved.
         keys = rule_set.watched_keys.union(rule.key[0] for rule in (*rule_set.rules, *rule_set.leaves))

@@ -3,7 +3,6 @@
 This module performs no I/O.
 """
 
-import hashlib
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 
@@ -22,6 +21,7 @@ from configdb_sync.core.overrides.render.rendering import Rendering, find_base_s
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.decide.decision import Decision, get_keys_overridden_after_write
 from configdb_sync.core.sync.plan import FileAction
+from configdb_sync.fuel.nodes.node_files import HashedContent
 from configdb_sync.infrastructure.store.records import Record
 
 
@@ -58,8 +58,8 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
     elif rewrite is None:  # The file is removed.
         content, new_digest, new_texts = None, None, {}
     else:
-        content = rewrite.raw
-        new_digest, new_texts = hashlib.sha256(content).hexdigest(), dict(rewrite.original_texts)
+        content = HashedContent(rewrite.raw)
+        new_digest, new_texts = content.sha256, dict(rewrite.original_texts)
 
     overridden = get_keys_overridden_after_write(decision)
     is_created = action is FileAction.CREATE or (action is not FileAction.REMOVE and _was_created(source))

@@ -9,7 +9,6 @@ node's log could guess a weak password.
 """
 
 import gzip
-import hashlib
 import posixpath
 import re
 from collections.abc import Iterator
@@ -71,7 +70,7 @@ class RemoteFileWriter:
         requires_astute_link = not writable.allows(expected.target)
         if requires_astute_link and not writable.allows_via_astute_link(expected.target):
             raise writable.build_error(expected.target)
-        sha256 = hashlib.sha256(content).hexdigest()
+        sha256 = node_files.hash_content(content)
         upload = _compress_file(f"{sha256} {expected.sha256}", content, self.splitter)
         old_file = f"{self.commands.hiera_dir}/{expected.path}", self.commands.root + expected.target
         required_link = self.commands.root + ASTUTE_LINK if requires_astute_link else ""
@@ -82,7 +81,7 @@ class RemoteFileWriter:
 
     def create(self, path: str, content: bytes, writable: WritablePaths) -> NodeFile:
         """Create a file that does not exist yet. Raises the same errors as ``replace``."""
-        sha256 = hashlib.sha256(content).hexdigest()
+        sha256 = node_files.hash_content(content)
         upload = _compress_file(sha256, content, self.splitter)
         allowed_paths = [self.commands.root + allowed_path for allowed_path in writable.paths]
         mode = f"{NEW_FILE_MODE:04o}"
