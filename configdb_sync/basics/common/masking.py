@@ -6,13 +6,15 @@ secrets have equal placeholders, but a secret cannot be guessed from its placeho
 ``secret_patterns`` detects secrets, and ``core.overrides.model.secrets`` builds the masker for an environment.
 """
 
-import functools
 import hashlib
 import hmac
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
+from itertools import groupby
+from operator import itemgetter
 from typing import NamedTuple
 
 from configdb_sync.basics.common.blocks import BlockMemo
@@ -48,9 +50,8 @@ def is_secret_path(path: Sequence[str]) -> bool:
 
 def _ends_with_secret_name(path: Sequence[str]) -> bool:
     """Return whether the last key of a path has a secret-like name. For a service option, check the option name."""
-    match path:
-        case [root, _resource_type, title] if root == CONFIGURATION_KEY and "/" in title:
-            return is_secret_option(title)
+    if len(path) == 3 and path[0] == CONFIGURATION_KEY and "/" in path[2]:
+        return is_secret_option(path[2])
     return bool(path) and is_secret_name(path[-1])
 
 
@@ -69,7 +70,7 @@ def iter_mask_pointers(value: Json, pointer: str = "") -> Iterator[str]:
     >>> list(iter_mask_pointers({"users": [{"name": "ops", "a/b": "<masked 7d9b95a8>"}]}))
     ['/users/0/a~1b']
     """
-    if isinstance(value, dict | list):
+    if isinstance(value, (dict, list)):
         for key, child in _iter_children(value):
             child_pointer = f"{pointer}/{key.replace('~', '~0').replace('/', '~1')}"
             yield from [child_pointer] if contains_mask(key) else iter_mask_pointers(child, child_pointer)
@@ -155,7 +156,9 @@ class Masker:
                 # The versions of a document share most of their blocks.
                 if latest_blocks.get(key, ABSENT) is not block:
                     latest_blocks[key] = block
-                    scanned_block = self._scanned_blocks.compute(key, functools.partial(self._scan_block, key), block)
+                    # A secret key that was learned from another block can reveal more secrets in this one.
+                    memo_key = key, self._secret_keys_by_block.get(key)
+                    scanned_block = self._scanned_blocks.compute(memo_key, partial(self._scan_block, key), block)
                     paths |= scanned_block.paths
                     values |= scanned_block.values
         if paths <= self.secret_keys and values <= self.secret_values:
@@ -223,7 +226,7 @@ class Masker:
 
         If ``secret`` is true, mask all scalars.
         """
-        if isinstance(value, dict | list):
+        if isinstance(value, (dict, list)):
             labeled_keys, masked_children = find_labeled_secrets(value), {}
             for key, child in _iter_children(value):
                 is_secret = secret or key in labeled_keys or self._starts_secret((*path, key))
@@ -260,7 +263,12 @@ class Masker:
             for length in lengths_by_prefix.get(text[start : start + MIN_COPY_LENGTH], ())
         )
 
-    @functools.cached_property
+    @cached_property
+    def _secret_keys_by_block(self) -> dict[str, frozenset[Path]]:
+        groups = groupby(sorted(filter(None, self.secret_keys)), itemgetter(0))
+        return {key: frozenset(paths) for key, paths in groups}
+
+    @cached_property
     def _secret_index(self) -> tuple[dict[str, set[int]], set[str]]:
         """An index for finding secrets inside a string, in time that does not depend on the number of secrets.
 
@@ -274,7 +282,7 @@ class Masker:
         return lengths_by_prefix, parts
 
     def _iter_paths_of_copies(self, path: Path, value: Json) -> Iterator[Path]:
-        if isinstance(value, dict | list):
+        if isinstance(value, (dict, list)):
             for key, child in _iter_children(value):
                 yield from self._iter_paths_of_copies((*path, key), child)
         elif isinstance(value, str) and self.contains_secret_value(value):
@@ -289,16 +297,18 @@ class Masker:
     def _collect_secrets(self, path: Path, value: Json, result: _ScannedBlock, *, secret: bool) -> None:
         """Add the secrets in the ``value`` at ``path`` to ``result``."""
         if isinstance(value, str):
-            result.values.update(filter(is_distinctive, [*iter_secrets_in_text(value), *([value] if secret else ())]))
-        elif isinstance(value, dict | list):
+            if secrets := (*iter_secrets_in_text(value), *([value] if secret else ())):
+                result.values.update(filter(is_distinctive, secrets))
+        elif isinstance(value, (dict, list)):
             labeled_keys = find_labeled_secrets(value)
-            result.paths.update((*path, key) for key in labeled_keys)
+            result.paths.update([(*path, key) for key in labeled_keys])
             # In `credentials: {user, host, password}`, all three values are masked, but copies of the user and host
             # elsewhere are not secret.
             is_secret_list = secret and isinstance(value, list)
             for key, child in _iter_children(value):
-                is_secret = is_secret_list or key in labeled_keys or self._starts_secret((*path, key))
-                self._collect_secrets((*path, key), child, result, secret=is_secret or (secret and _is_token(child)))
+                child_path = (*path, key)
+                is_secret = is_secret_list or key in labeled_keys or self._starts_secret(child_path)
+                self._collect_secrets(child_path, child, result, secret=is_secret or (secret and _is_token(child)))
 
 
 def _is_token(value: Json) -> bool:

@@ -5,14 +5,21 @@ This module performs no I/O.
 
 import fnmatch
 import re
-import threading
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache, partial
 
 from configdb_sync.basics.common.blocks import BlockMemo
-from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent, dumps_canonical, is_json_equal, loads
+from configdb_sync.basics.common.jsonvalues import (
+    ABSENT,
+    Document,
+    Json,
+    JsonOrAbsent,
+    dumps_canonical,
+    is_json_equal,
+    loads,
+)
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.secret_patterns import list_spellings
@@ -150,7 +157,7 @@ def parse_pattern(key: str | Sequence[str], value: str | None = None, *, exact: 
 
 
 class Search:
-    """A thread-safe search for one pattern in many documents.
+    """A search for one pattern in many documents.
 
     A block that several documents share is searched only once. ``masker`` collects the secrets of all documents
     searched so far.
@@ -158,16 +165,20 @@ class Search:
 
     def __init__(self, pattern: Pattern, masker: Masker) -> None:
         self._pattern = pattern
-        self.masker = masker.with_secrets(values=pattern.spellings)
-        self._lock = threading.Lock()
+        self.masker = masker.with_secrets(values=pattern.spellings) if pattern.spellings else masker
+        self._latest: dict[str, tuple[Document, dict[str, list[tuple[KeyPath, Json]]]]] = {}
         self._matches_by_block: BlockMemo[list[tuple[KeyPath, Json]]] = BlockMemo()
 
-    def find_matches(self, data_source: str, document: Mapping[str, Json]) -> Iterator[tuple[KeyPath, Json]]:
-        """Yield each matching key of a document with its value. A subkey is yielded only if it also matches."""
-        with self._lock:
-            self.masker = self.masker.with_secrets_in([document])
-        for key, block in document.items():
-            yield from self._matches_by_block.compute((data_source, key), partial(self._search_block, key), block)
+    def find_matches(self, data_source: str, document: Document) -> list[tuple[KeyPath, Json]]:
+        """Return each matching key of a document with its value. A subkey is included only if it also matches."""
+        # Most blocks are the same objects as in the data source's previous document, so they reveal nothing new.
+        previous, matches = self._latest.get(data_source, ({}, {}))
+        new_blocks = {key: block for key, block in document.items() if previous.get(key, ABSENT) is not block}
+        self.masker = self.masker.with_secrets_in([new_blocks])
+        for key, block in new_blocks.items():
+            matches[key] = self._matches_by_block.compute((data_source, key), partial(self._search_block, key), block)
+        self._latest[data_source] = document, matches
+        return [match for key in document for match in matches[key]]
 
     def _search_block(self, key: str, block: Json) -> list[tuple[KeyPath, Json]]:
         return list(self._find_matches_recursively((), [(key, block)]))

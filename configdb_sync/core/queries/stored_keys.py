@@ -43,7 +43,7 @@ def find_stored_keys(
         document, etag = reader.read(levels, definition_ids[source], kind)
         # Many nodes have the same document.
         if etag is None or (source, etag) not in matches_by_etag:
-            matches_by_etag[source, etag] = list(search.find_matches(source, document))
+            matches_by_etag[source, etag] = search.find_matches(source, document)
         return matches_by_etag[source, etag]
 
     def search_level(levels: LevelPath) -> list[StoredKey]:
