@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
+from typing import Any
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.option_inspection import change_overrides
@@ -22,10 +23,10 @@ from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.model import VALUES, ChangeAuthor, DocumentAddress
-from configdb_sync.core.inventory.nodes import Inventory
+from configdb_sync.configdb.client.model import VALUES, ChangeAuthor, DocumentAddress, OverrideSummary
+from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Selection
-from configdb_sync.core.overrides.model.rule_set import RuleSet
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.model.tenant_secrets import SecretScan, TenantSecrets, read_plugin_blocks
 from configdb_sync.core.overrides.parse.file import OverridesFile
@@ -33,18 +34,22 @@ from configdb_sync.core.overrides.parse.file_apply import ApplyOptions, apply_ov
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments
 from configdb_sync.core.overrides.report.managed_rules import ManagedRules, compute_version, group_by_manager
 from configdb_sync.core.overrides.report.results import ApplyResult, OverrideStatus
-from configdb_sync.core.overrides.store.storage import OverrideStorage
+from configdb_sync.core.overrides.store.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.tracking.states import KeyState
+from configdb_sync.core.overrides.validate.option_warning_cache import read_name_problems
 from configdb_sync.core.overrides.validate.ownership import Ownership
 from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.core.queries.explanation import Explanation
 from configdb_sync.core.queries.node_values import NodeValuesPage, VisibleSources
 from configdb_sync.core.queries.results import SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern
-from configdb_sync.errors import UnknownNameError
+from configdb_sync.core.readers.model import ReaderMap
+from configdb_sync.errors import ConfigDBSyncError, UnknownNameError
 from configdb_sync.infrastructure.store.records import load_added_keys
 from configdb_sync.infrastructure.store.removed_nodes import RemovedNodeStore
 from configdb_sync.infrastructure.store.runs import RunStore
+from configdb_sync.infrastructure.store.sync_states import read_matrix_version
+from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.status.parameters import LookupQuery
 
 _MAX_LOCK_WAIT_SECONDS = 5.0
@@ -53,12 +58,11 @@ _MAX_MATCHES = 100_000
 
 
 @dataclass
-class _StoredSecrets:
-    """A cache of the secrets in an environment's documents. It is valid as long as ``revisions`` is current."""
+class _CacheEntry:
+    """The last result of one kind of query on one environment. It is valid as long as ``version`` is current."""
 
-    revisions: dict[int, str] | None = None
-    values: frozenset[str] = field(default=frozenset(), repr=False)
-    for_tenants: TenantSecrets = field(default_factory=TenantSecrets)
+    version: object = field(default_factory=object)
+    value: Any = field(default=None, repr=False)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
 
@@ -68,15 +72,71 @@ class ServiceApi:
 
     The methods raise ``ConfigDBError`` on failure. If the stored rules cannot be read, the methods raise the subclass
     ``DamagedRulesError``. They cannot continue without the rules, which determine the values to mask.
+
+    The expensive results are cached until the environment changes, so callers must not modify a result.
     """
 
     session: Session
     get_client: Callable[[], ConfigDBClient]
-    _secrets_by_environment: dict[int, _StoredSecrets] = field(default_factory=dict, init=False, compare=False)
+    _cache: dict[tuple[int, str], _CacheEntry] = field(default_factory=dict, repr=False, compare=False)
+    _pinned_versions: dict[int, object] | None = field(default=None, repr=False, compare=False)
+
+    def pin_versions(self) -> ServiceApi:
+        """Return a copy for one read-only request or command, which checks each environment for changes only once."""
+        return replace(self, _pinned_versions={})
+
+    def _read_data_version(self, environment_id: int) -> object:
+        """Return a value that changes with ConfigDB, the syncs and the tracked keys. It reads no node."""
+        versions = {} if self._pinned_versions is None else self._pinned_versions
+        if environment_id not in versions:
+            try:
+                client = self.get_client()
+                environment = changes.require_environment(client, environment_id)
+                revisions = client.get_definition_revisions(environment_id)
+                with closing(self.session.open_database()) as database:
+                    versions[environment_id] = (
+                        # If the server does not count writes, anything may have changed.
+                        object() if revisions is None else revisions,
+                        environment,
+                        client.get_definitions(environment),
+                        read_matrix_version(database, RunStore(database, self.session.clock), environment_id),
+                        TrackedNodeStore(database, environment_id).read_stamp(),
+                    )
+            except ConfigDBSyncError as error:
+                versions[environment_id] = error  # A request must not wait twice for a server that is down.
+        if isinstance(version := versions[environment_id], ConfigDBSyncError):
+            raise version
+        return version
+
+    def read_version(self, environment_id: int) -> object:
+        """Return a value that changes whenever an environment's data or the states of its overrides may change."""
+        version, now = self._read_data_version(environment_id), self.session.clock.now()
+        expired = [rule.is_expired(now) for rule in self.read_rules(environment_id).rules]
+        return version, expired, read_name_problems(self.session.state.get_option_cache_file(environment_id))
+
+    def _cached[T](self, environment_id: int, name: str, compute: Callable[[], T], version: object = None) -> T:
+        """Return ``compute()``, or its last result if ``version``, by default the data's version, is the same."""
+        # The version is read first, so that a write during the computation causes another one.
+        version = version or self._read_data_version(environment_id)
+        entry = self._cache.setdefault((environment_id, name), _CacheEntry())
+        with entry.lock:
+            if entry.version != version:
+                entry.value, entry.version = compute(), version
+            value: T = entry.value
+            return value
 
     def environment(self, environment_id: int) -> Environment:
         """Return an ``Environment`` that reads through the shared ConfigDB client."""
-        return Environment(environment_id, replace(self.session, shared_client=self.get_client()))
+        inventory = self.load_inventory(environment_id)
+        session = replace(self.session, shared_client=self.get_client(), shared_inventory=inventory)
+        return Environment(environment_id, session)
+
+    def _open_storage(self, environment_id: int) -> OverrideStorage:
+        return replace(OverrideStorage.open(self.get_client(), environment_id), clock=self.session.clock)
+
+    def read_rules(self, environment_id: int) -> RuleSet:
+        """Return the stored rules."""
+        return self._cached(environment_id, "rules", lambda: self._open_storage(environment_id).read_rules())
 
     def open_view(self, environment_id: int) -> AbstractContextManager[OverrideView]:
         """Return read access to an environment's overrides."""
@@ -91,32 +151,72 @@ class ServiceApi:
                 changes.require_environment(self.get_client(), address.env).levels
             ):
                 raise UnknownNameError(f"environment {address.env} has no such level")
-            documents = RawDocuments(view)
-            return replace(address, levels=documents.resolve_levels(address.levels))
+            return replace(address, levels=RawDocuments(view).resolve_levels(address.levels))
+
+    def _read_current_version(self, environment_id: int) -> object:
+        """Return the version for a masker. It is never pinned, because a rule may hide a value that was just read."""
+        return self.get_client().get_definition_revisions(environment_id) or object()
+
+    def _load_rules_masker(self, environment_id: int, levels: LevelPath) -> Masker:
+        """Return a masker that knows the rules but no document. The maskers derived from it share their work."""
+
+        def load() -> tuple[Masker, int]:
+            storage = self._open_storage(environment_id)
+            rule_set = storage.read_rules()
+            return storage.load_masker(self.session.masker, rule_set), rule_set.revision
+
+        masker, revision = self._cached(environment_id, "masker", load, self._read_current_version(environment_id))
+        if not revision:
+            check_rules_exist(NO_RULES, self._open_storage(environment_id).read_ledger(levels))
+        return masker
 
     def load_masker(self, environment_id: int, levels: LevelPath) -> Masker:
         """Return a masker that hides the secrets stored in the documents at a level."""
-        storage = OverrideStorage.open(self.get_client(), environment_id)
-        return storage.load_masker(self.session.masker, storage.read_rules_for_levels([levels]), [levels])
+
+        def load() -> Masker:
+            documents = (document for *_, document in self._open_storage(environment_id).iter_documents([levels]))
+            return self._load_rules_masker(environment_id, levels).with_secrets_in(documents)
+
+        return self._cached(
+            environment_id, "level's masker", load, (self._read_current_version(environment_id), levels)
+        )
 
     def list_overrides(
-        self,
-        environment_id: int,
-        *,
-        expiring: str | None,
-        node: str | None = None,
+        self, environment_id: int, *, expiring: str | None = None, node: str | None = None
     ) -> Sequence[OverrideStatus]:
         """Return the rules and raw overrides with their states. Pass a node ID as ``node`` to filter by node."""
-        return self.environment(environment_id).overrides.list(node=node, expiring=expiring, refresh=False)
+        version = self.read_version(environment_id), node
+        read = partial(self.environment(environment_id).overrides.list, node=node, expiring=expiring, refresh=False)
+        if expiring:
+            return read()
+        return self._cached(environment_id, "overrides" if node is None else "node's overrides", read, version)
 
-    def list_key_states(self, environment_id: int) -> Sequence[KeyState]:
-        """Return the state of each key that is or was overridden, on each node."""
+    def list_node_rules(self, environment_id: int, node: Node) -> Sequence[Rule]:
+        """Return the rules and raw overrides for a node, including other tools' edits. This computes no states."""
+
+        def read() -> list[Rule]:
+            with self.open_view(environment_id) as view:
+                rules = view.adopt(self.read_rules(environment_id), [node.levels]).rule_set.rules
+            return [shown for rule in rules if rule.scope.matches(node) for shown in rule.shown]
+
+        return self._cached(environment_id, "node's rules", read, (self._read_data_version(environment_id), node))
+
+    def list_override_documents(self, environment_id: int) -> Sequence[OverrideSummary] | None:
+        """Return the non-empty override documents, or None if the server cannot list them."""
+        client = self.get_client()
+        if not client.keeps_versions:
+            return None
+        return self._cached(environment_id, "override documents", partial(client.list_overrides, environment_id))
+
+    def list_key_states(self, environment_id: int, keys: Collection[str] | None = None) -> Sequence[KeyState]:
+        """Return the state of each key that is or was overridden, on each node. See ``OverrideView``."""
         with self.open_view(environment_id) as view:
-            return view.list_key_states()
+            return view.list_key_states(keys=keys)
 
     def load_inventory(self, environment_id: int) -> Inventory:
         """Return an environment's nodes."""
-        return self.session.load_inventory(self.get_client(), environment_id)
+        load = partial(self.session.load_inventory, self.get_client(), environment_id)
+        return self._cached(environment_id, "inventory", load)
 
     def find(self, environment_id: int, pattern: Pattern) -> SearchResult[KeyMatch]:
         """Search all nodes for keys that match a pattern.
@@ -178,8 +278,7 @@ class ServiceApi:
         """
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         # The caller is allowed to read stored secrets, so they are not loaded into this masker.
-        storage = OverrideStorage.open(self.get_client(), address.env)
-        masker = storage.load_masker(self.session.masker, storage.read_rules_for_levels([address.levels]))
+        masker = self._load_rules_masker(address.env, address.levels)
         masked_document: Document = masker.mask_sensitive((), effective)
         return masked_document
 
@@ -191,36 +290,30 @@ class ServiceApi:
         """
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         masker = self.load_masker(address.env, address.levels).with_secrets_in([effective, self.session.settings.login])
-        secret_values, tenant_secrets = self._find_stored_secrets(address.env)
+        scan = partial(self._scan_for_secrets, address.env)
+        secret_values, tenant_secrets = self._cached(address.env, "secrets", scan, [self.read_revisions(address.env)])
         masker = tenant_secrets.extend_masker(masker.with_secrets(values=secret_values), address.data_source, effective)
         masked_document: Document = erase_digests(masker.mask((), effective))
         return masked_document
 
-    def _find_stored_secrets(self, environment_id: int) -> tuple[frozenset[str], TenantSecrets]:
-        """Return the secrets at all levels of an environment. The result is cached until the data changes."""
-        secrets = self._secrets_by_environment.setdefault(environment_id, _StoredSecrets())
-        with secrets.lock:
-            # The revisions are read first, so that a write during the scan causes another scan.
-            revisions = self.read_revisions(environment_id)
-            if revisions != secrets.revisions:
-                inventory = self.load_inventory(environment_id)
-                level_paths = [*(node.levels for node in inventory.nodes), *inventory.vacant_levels]
-                storage = OverrideStorage.open(self.get_client(), environment_id)
-                with closing(self.session.open_database()) as database:
-                    added_keys = load_added_keys(database, environment_id)
-                scan = SecretScan(read_plugin_blocks(storage.read_bookkeeping()), added_keys)
+    def _scan_for_secrets(self, environment_id: int) -> tuple[frozenset[str], TenantSecrets]:
+        """Return the secrets at all levels of an environment."""
+        storage = self._open_storage(environment_id)
+        inventory = self.session.load_inventory(storage.client, environment_id)
+        level_paths = [*(node.levels for node in inventory.nodes), *inventory.vacant_levels]
+        with closing(self.session.open_database()) as database:
+            added_keys = load_added_keys(database, environment_id)
+        scan = SecretScan(read_plugin_blocks(storage.read_bookkeeping()), added_keys)
 
-                def scan_documents() -> Iterator[Document]:
-                    # Both scans share one pass, so that the documents are neither fetched twice nor kept in memory.
-                    for levels, data_source, kind, document in storage.iter_documents(level_paths):
-                        is_from_node = kind == VALUES and len(levels) >= len(inventory.addresses.levels)
-                        scan.add(data_source, document, is_from_node=is_from_node)
-                        yield document
+        def scan_documents() -> Iterator[Document]:
+            # Both scans share one pass, so that the documents are neither fetched twice nor kept in memory.
+            for levels, data_source, kind, document in storage.iter_documents(level_paths):
+                is_from_node = kind == VALUES and len(levels) >= len(inventory.addresses.levels)
+                scan.add(data_source, document, is_from_node=is_from_node)
+                yield document
 
-                masker = storage.load_masker(self.session.masker, storage.read_rules())
-                secrets.values = masker.with_secrets_in(scan_documents()).secret_values
-                secrets.revisions, secrets.for_tenants = revisions, scan.finish()
-            return secrets.values, secrets.for_tenants
+        masker = storage.load_masker(self.session.masker, storage.read_rules())
+        return masker.with_secrets_in(scan_documents()).secret_values, scan.finish()
 
     def apply_rules(
         self,
@@ -259,17 +352,30 @@ class ServiceApi:
 
     def has_rule_set(self, environment_id: int, name: str) -> bool:
         """Return whether a tool or overrides file manages any rule. This computes no states, so it reads no node."""
-        with self.open_view(environment_id) as view:
-            return any(rule.manager == name for rule in view.read_rules().rules)
+
+        def read_names() -> set[str | None]:
+            with self.open_view(environment_id) as view:
+                return {rule.manager for rule in view.read_rules().rules}
+
+        return name in self._cached(environment_id, "rule set names", read_names)
 
     def read_rule_sets(self, environment_id: int) -> dict[str, ManagedRules]:
         """Return the rules of each tool or overrides file, by name. See ``group_by_manager``."""
-        with self.open_view(environment_id) as view:
-            # An offline node keeps the state of its last sync. It delays a set only if it lacks one of the values.
-            inventory = replace(view.inventory, missing_ids=())
-            statuses = replace(view, inventory=inventory).list_overrides(include_removed=True)
-            rule_set = view.storage.read_rules()
-            return group_by_manager(statuses, rule_set, view.storage.iter_changes(rule_set), inventory.nodes, view.now)
+
+        def read() -> dict[str, ManagedRules]:
+            with self.open_view(environment_id) as view:
+                # An offline node keeps the state of its last sync. It delays a set only if it lacks one of the values.
+                inventory = replace(view.inventory, missing_ids=())
+                statuses = replace(view, inventory=inventory).list_overrides(include_removed=True)
+                rule_set = view.storage.read_rules()
+                history = view.storage.iter_changes(rule_set)
+                return group_by_manager(statuses, rule_set, history, inventory.nodes, view.now)
+
+        return self._cached(environment_id, "rule sets", read, self.read_version(environment_id))
+
+    def load_reader_map(self, environment_id: int) -> ReaderMap | None:
+        """Return the tasks that may read each key, or None if no Puppet manifests are available."""
+        return load_reader_map(self.session, environment_id)
 
     def finish_changes(self) -> None:
         """Start to finish the changes that were interrupted, for example when this service was killed."""
@@ -297,7 +403,7 @@ class ServiceApi:
         Raises ``UnknownNodeError`` if no node has one of the ``roles``. See ``look_up_values`` for the other arguments.
         """
         session = self.environment(environment_id).session
-        reader_map = load_reader_map(session, environment_id) if keys and merge is None else None
+        reader_map = self.load_reader_map(environment_id) if keys and merge is None else None
         with open_stored_nodes(session, environment_id, Selection(roles=tuple(roles))) as nodes:
             return nodes.read_values(keys, merge, reader_map, marker=marker, limit=limit, sources=sources)
 

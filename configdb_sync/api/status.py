@@ -65,7 +65,7 @@ def export_status(session: Session, environment_id: int | None, *, with_html: bo
         for synced_id in deployments:
             check_plugin(session, synced_id)
         history = StatusHistory(registry.database, session.clock, session.settings.levels)
-        service_api = ServiceApi(session, lambda: client)
+        service_api = ServiceApi(session, lambda: client).pin_versions()
         limits = PageLimits(max_page_size=NO_LIMIT)
         reader = StatusReader(registry, history, service_api, limits=limits, always_wait=True)
         export = build_export(reader, environment_id, deployments)

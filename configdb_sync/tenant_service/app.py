@@ -161,10 +161,13 @@ class TenantsApplication:
             pages.enable_navigation(self.context, environ, match)
         query = convert_query(parameters, route.query)
         conditions = read_preconditions(environ) if route.is_conditional else Preconditions()
+        context = self.context
+        if route.method == "GET":
+            context = replace(context, documents=context.documents.pin_versions())
         request = Request(
             request_id,
             environ,
-            self.context,
+            context,
             ROUTER,
             match,
             query,

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import Clock, SystemClock
 from configdb_sync.operations.status.configdb_probe import ConfigDBProbe
-from configdb_sync.operations.status.history import StatusHistory
+from configdb_sync.operations.status.history import StatusHistory, VersionedCache
 from configdb_sync.tenant_service.metrics import RequestMetrics
 from configdb_sync.tenant_service.sign_in import SignIn
 from configdb_sync.tenants.outbox_worker import OutboxWorker
@@ -15,6 +15,8 @@ from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
 from configdb_sync.tenants.rows import MICROSECONDS_PER_DAY
 from configdb_sync.tenants.status_chain import DriverChain
+
+_MAX_ETAGS = 1000
 
 
 @dataclass(frozen=True)
@@ -30,7 +32,7 @@ class ServiceContext:
     """The dependencies of the request handlers.
 
     If ``history`` is None, the status routes and the status page are disabled. If ``sign_in`` is None, the status page
-    does not require signing in, and is served only on loopback addresses.
+    does not require signing in, and is served only on loopback addresses. ``etags`` belongs to ``cache_etag``.
     """
 
     registry: Registry
@@ -42,6 +44,7 @@ class ServiceContext:
     history: StatusHistory | None = None
     sign_in: SignIn | None = None
     probe: ConfigDBProbe = field(default_factory=ConfigDBProbe)
+    etags: VersionedCache = field(default_factory=lambda: VersionedCache(_MAX_ETAGS))
     clock: Clock = field(default_factory=SystemClock)
 
     def refresh_status(self, path: ResourcePath) -> bool:

@@ -12,6 +12,7 @@ from configdb_sync.infrastructure.web.requests import compute_etag
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 from configdb_sync.tenant_service.handlers import refresh_status, respond_with_row
 from configdb_sync.tenant_service.messages import encode_body, respond_conditionally
+from configdb_sync.tenant_service.polling import cache_etag, read_data_version
 from configdb_sync.tenant_service.representations import (
     EffectiveView,
     build_metadata_headers,
@@ -27,19 +28,30 @@ def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
     """Show a data source, optionally with its effective data at a level."""
     context, query, path = request.context, request.query, request.resource
     if query.level is not None:
-        return _show_effective_data(request, query.level)
+        return _show_effective_data(request)
     is_fresh = refresh_status(request, query.fields)
     resource = context.registry.get_data_source(path)
     return respond_with_row(request, resource, lambda: build_data_source_view(path.tenant, resource), is_fresh=is_fresh)
 
 
-def _show_effective_data(request: Request[DataSourceQuery], level: str) -> ApiResponse:
+def _refresh_and_read_version(request: Request[DataSourceQuery]) -> object:
+    parse_level(request.query.level or "")
+    refresh_status(request)
+    request.context.registry.get_data_source(request.resource)
+    return read_data_version(request)
+
+
+@cache_etag(_refresh_and_read_version)
+def _show_effective_data(request: Request[DataSourceQuery]) -> ApiResponse:
     """Show a data source with its effective data at a level.
 
     If ConfigDB is unavailable, the response has status 203 and omits the data.
     """
-    documents, tenant_id, levels = request.context.documents, request.resource.tenant, parse_level(level)
-    refresh_status(request)
+    documents, tenant_id, levels = (
+        request.context.documents,
+        request.resource.tenant,
+        parse_level(request.query.level or ""),
+    )
     resource = request.context.registry.get_data_source(request.resource)
     data_source_fields = msgspec.structs.asdict(build_data_source_view(tenant_id, resource))
     read_effective = documents.read_effective if request.may_read_secrets else documents.read_masked_effective

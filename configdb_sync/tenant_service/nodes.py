@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Annotated, Any
 from urllib.parse import urlencode
 
@@ -20,6 +21,7 @@ from configdb_sync.operations.status.key_states import KeyStates, read_key_state
 from configdb_sync.operations.status.views.nodes import NodeItem
 from configdb_sync.tenant_service.errors import explain_invalid_input
 from configdb_sync.tenant_service.messages import encode_body, respond_with_etag, respond_with_view
+from configdb_sync.tenant_service.polling import cache_etag, read_reader_map
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenant_service.status_page.handlers import open_status_reader
 from configdb_sync.tenants.parameters import PageQuery, RequiredText
@@ -116,11 +118,17 @@ def list_node_values(request: Request[NodeValuesQuery]) -> ApiResponse:
     return respond_with_etag(request, etag, lambda: encode_body(read_view()))
 
 
+def _read_tenant_version(request: Request[KeysQuery]) -> object:
+    # This raises an error if the environment is not one of the tenant's environments.
+    request.context.registry.locate(request.resource)
+    revision = request.context.documents.read_nodes_revision(request.environment)
+    return revision or object(), _read_states(request, revision).digest
+
+
+@cache_etag(_read_tenant_version, read_reader_map)
 def list_tenant_nodes(request: Request[KeysQuery]) -> ApiResponse:
     """List the nodes with their ConfigDB levels, and look up the requested keys in the tenant's data sources."""
     context, query, tenant_id = request.context, request.query, request.resource.tenant
-    # This raises an error if the environment is not one of the tenant's environments.
-    context.registry.locate(request.resource)
     owners = context.registry.read_owners(request.environment)
     foreign_sources = {name for name, owner in owners.items() if owner.tenant != tenant_id}
     read = context.documents.read_effective if request.may_read_secrets else context.documents.read_masked_effective
@@ -147,7 +155,7 @@ def _read_page(
             environment_id, keys, roles=roles, merge=query.merge, marker=query.marker, limit=limit, sources=sources
         )
     # The states are read last, so that a value that was overridden in the meantime cannot appear as current.
-    known, results = _read_states(request, documents.read_nodes_revision(environment_id)), []
+    known, results = _read_states(request, documents.read_nodes_revision(environment_id) if keys else None), []
     for result in page.nodes:
         states = {name: known.select(result.node.id, key, hidden_sources) for name, key in keys.items()}
         results.append((result.node, {"values": result.values, "errors": result.errors, "states": states}))
@@ -159,4 +167,8 @@ def _read_page(
 def _read_states(request: Request[Any], revision: str | None) -> KeyStates:
     if not request.query.key:
         return KeyStates({}, "")
-    return read_key_states(open_status_reader(request), request.environment, revision)
+    # The states must not be older than the revision.
+    reader = replace(open_status_reader(request), documents=request.context.documents.pin_versions())
+    with explain_invalid_input(request.environment):
+        keys = {parse_key(name)[0] for name in request.query.key}
+    return read_key_states(reader, request.environment, keys, revision)

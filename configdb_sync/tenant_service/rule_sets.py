@@ -29,6 +29,7 @@ from configdb_sync.tenant_service.messages import (
     respond_with_view,
 )
 from configdb_sync.tenant_service.parameters import DeleteRulesQuery, PutRulesQuery
+from configdb_sync.tenant_service.polling import cache_etag, read_data_version
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.parameters import Query
 from configdb_sync.tenants.paths import ResourcePath
@@ -37,12 +38,14 @@ from configdb_sync.tenants.rows import RegistryTransaction
 _MAX_AUDITED_KEYS = 100
 
 
+@cache_etag(read_data_version)
 def list_rule_sets(request: Request[Query]) -> ApiResponse:
     """List the rule sets of an environment, including those that overrides files manage."""
     rule_sets = request.context.documents.read_rule_sets(request.environment)
     return respond_with_view(request, bodies.build_list(request.environment, rule_sets))
 
 
+@cache_etag(read_data_version)
 def show_rule_set(request: Request[Query]) -> ApiResponse:
     """Show a rule set with the state of each rule."""
     exists = request.context.documents.has_rule_set(request.environment, request.match.rule_set)

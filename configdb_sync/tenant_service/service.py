@@ -133,7 +133,7 @@ class TenantService:
         registry = Registry(database, max_listed=options.listed)
         request_metrics = metrics.RequestMetrics(metrics_directory, options.metrics_tenants)
         client = LazyClient(partial(session.open_client, policy=_REQUEST_RETRY_POLICY))
-        documents = ServiceApi(session, client)
+        documents = ServiceApi(replace(session, get_shared_database=lambda: database), client)
         documents.finish_changes()
         return ServiceContext(
             registry,

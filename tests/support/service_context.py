@@ -17,5 +17,6 @@ def create_context(registry: Registry, documents: ServiceApi | None = None, **fi
         documents = Mock(
             spec=ServiceApi, get_client=Mock(), read_revisions=lambda _: {}, lock_environments=lambda _: nullcontext()
         )
+        documents.pin_versions.return_value = documents
     metrics = Mock(spec=RequestMetrics, render=lambda **_: b"")
     return ServiceContext(registry, documents, Mock(spec=OutboxWorker), metrics, **fields)

@@ -220,19 +220,33 @@ class OverrideView:
         return plan_adoption(self.storage, self.inventory, rule_set, self.now, paths)
 
     def list_key_states(
-        self, skipped_ids: Collection[str] = (), on_rendering: Callable[[Rendering], None] = lambda _: None
+        self,
+        skipped_ids: Collection[str] = (),
+        on_rendering: Callable[[Rendering], None] | None = None,
+        keys: Collection[str] | None = None,
     ) -> list[KeyState]:
-        """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids``."""
+        """Return the state of each key that is or was overridden, on all nodes except ``skipped_ids``.
+
+        With ``on_rendering``, equivalent nodes are read too. With ``keys``, other top-level keys may be omitted.
+        """
         nodes = [node for node in self.inventory.nodes if node.id not in skipped_ids]
-        rule_set = (
-            self.adopt(self.storage.read_rules(), [node.levels for node in nodes]).rule_set if nodes else NO_RULES
-        )
-        nodes = self._select_overridden_nodes(nodes, rule_set)
-        states: list[KeyState] = []
-        for data in self.read_nodes(node for node in nodes if node.id not in self._missing_ids):
+        rule_set = self.storage.read_rules() if nodes else NO_RULES
+        keys = None if keys is None else {*keys, *rule_set.watched_keys}
+        groups = {} if on_rendering or rule_set.unfinished else self.choose_representatives(nodes, rule_set, keys=keys)
+        samples = [node for node in nodes if groups.get(node.id, node) is node]
+        if samples:
+            rule_set = self.adopt(rule_set, [node.levels for node in samples]).rule_set
+        samples = [
+            node for node in self._select_overridden_nodes(samples, rule_set) if node.id not in self._missing_ids
+        ]
+        found: dict[str, list[KeyState]] = defaultdict(list)
+        for data in self.read_nodes(samples, keys):
             rendering = render(data, rule_set, self.now)
-            on_rendering(rendering)
-            states += iter_key_states(rendering, rule_set, self._get_tracked(data.node).listed_keys)
+            if on_rendering:
+                on_rendering(rendering)
+            deployments = [entry for entry in self._get_tracked(data.node).listed_keys if data.has_key(entry.key[0])]
+            found[data.node.id] += iter_key_states(rendering, rule_set, deployments)
+        states = [KeyState(node.id, *state[1:]) for node in nodes for state in found[groups.get(node.id, node).id]]
         # If the last sync did not find a node, its stored data may not match its files.
         for node in nodes:
             if node.id in self._missing_ids:

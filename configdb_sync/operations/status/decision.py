@@ -18,7 +18,7 @@ from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
-from configdb_sync.core.overrides.tracking.states import NOT_WRITTEN, DeploymentState, TrackedNode
+from configdb_sync.core.overrides.tracking.states import DeploymentState, TrackedNode
 from configdb_sync.infrastructure.store.runs import DIED, RUNNING, Problem, StoredRun
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.operations.findings.model import (

@@ -4,15 +4,17 @@ The comparison uses *leaves*, which are keys that do not contain other keys, suc
 whether an override has an effect, use ``core.overrides.render.effects`` instead.
 """
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.masking import Path
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.configdb.client import level_merge
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.configdb.client.document_reader import DocumentReader
+from configdb_sync.core.inventory.keys import KeyIndex
+from configdb_sync.core.overrides.model.rules import Rule
 
 
 @dataclass(frozen=True)
@@ -50,17 +52,16 @@ class Leaf:
 
 def read_levels(
     client: ConfigDBClient, environment_id: int, levels: LevelPath, definition_id: int
-) -> tuple[list[StoredLevel], dict[str, Json]]:
+) -> tuple[list[StoredLevel], Document]:
     """Return the documents at each level from the root to ``levels``, and the effective data at ``levels``.
 
     Raises ``ConfigDBError`` if a request fails.
     """
-    stored_levels = []
-    for level_path in level_merge.list_merged_levels(levels):
-        values = client.get_values(environment_id, level_path, definition_id)
-        overrides = client.get_overrides(environment_id, level_path, definition_id)
-        stored_levels.append(StoredLevel(format_level_path(level_path), values, overrides))
-    return stored_levels, client.get_effective(environment_id, levels, definition_id)
+    reader = DocumentReader(client, environment_id)
+    reader.fetch([levels])
+    paths = level_merge.list_merged_levels(levels)
+    stored_levels = [StoredLevel(format_level_path(path), *reader.read_level(path, definition_id)) for path in paths]
+    return stored_levels, reader.read_effective(levels, definition_id)
 
 
 def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf]:
@@ -81,18 +82,19 @@ def list_leaves(levels: Sequence[StoredLevel], effective: Document) -> list[Leaf
     return _sort_leaves(leaves)
 
 
-def restrict_overrides(leaves: Sequence[Leaf], keys: Collection[Path]) -> list[Leaf]:
-    """Return a copy of ``leaves`` that hides the overrides of keys that are unrelated to ``keys``.
+def restrict_overrides(leaves: Sequence[Leaf], rules: Iterable[Rule]) -> list[Leaf]:
+    """Return a copy of ``leaves`` that hides the overrides of keys that are unrelated to ``rules``.
 
-    A key is related if it is in ``keys``, or is a parent or child of a key in ``keys``.
+    A key is related if it is a rule's key, or is a parent or child of a rule's key.
 
     For example, a rule for ``rabbit.user`` stores the whole ``rabbit`` block in the overrides. The block includes a
     copy of ``rabbit.password``, but the password should not be displayed as overridden.
     """
+    index = KeyIndex(rules)
     return _sort_leaves(
         [
             leaf
-            if any(is_overlapping(key, leaf.path) for key in keys)
+            if leaf.override_level is None or index.find_overlapping(leaf.path)
             else replace(leaf, override=ABSENT, override_level=None)
             for leaf in leaves
         ]

@@ -8,9 +8,8 @@ from functools import partial
 
 from configdb_sync.basics.common.threads import start_thread
 from configdb_sync.configdb.client.model import OverrideSummary
-from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.states import DeploymentState, KeyState, State
-from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
+from configdb_sync.errors import ConfigDBSyncError, NotFoundError
 from configdb_sync.infrastructure.store.runs import RUNNING
 from configdb_sync.infrastructure.store.sync_states import SyncMatrix, SyncState
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
@@ -21,7 +20,6 @@ _LOG = logging.getLogger(__name__)
 MAX_AWAITED_NODES = 50
 """Above this number of nodes, a status request does not wait until the documents of all nodes have been read."""
 _BACKGROUND_WAIT_SECONDS = 0.5
-_SUMMARY_CACHE_SECONDS = 10
 _UNLISTED_CACHE_SECONDS = 300
 """How long key states are cached if the server cannot list overrides. A new raw override may take this long to show."""
 _STATES_BY_RESULT: dict[SyncState | None, State] = {SyncState.FAILED: State.FAILED, SyncState.SYNCING: State.SYNCING}
@@ -73,17 +71,18 @@ def read_progress(reader: StatusReader, matrix: SyncMatrix, matrix_version: obje
     environment_id, cache = matrix.environment, reader.history.progress_cache
     is_large = len(matrix.rows) > MAX_AWAITED_NODES
     try:
-        summaries = _list_summaries(reader, environment_id, is_large=is_large)
+        summaries = reader.documents.list_override_documents(environment_id)
         if matrix.latest_run is not None and matrix.latest_run.outcome == RUNNING:
             return OverrideProgress(summaries or (), None, summaries or ())
-        rule_set = OverrideStorage.open(reader.documents.get_client(), environment_id).read_rules()
+        rule_set = reader.documents.read_rules(environment_id)
+        now = reader.history.clock.now()
         cache_version = (
             matrix_version,
             reader.history.clock.monotonic() // _UNLISTED_CACHE_SECONDS if summaries is None else summaries,
             rule_set.revision,
             rule_set.holds,
             TrackedNodeStore(reader.history.database, environment_id).read_stamp(),
-            [rule.is_expired(reader.history.clock.now()) for rule in rule_set.rules],
+            [rule.is_expired(now) for rule in rule_set.rules],
         )
         key = ("key_states", environment_id)
         read_states = partial(reader.documents.list_key_states, environment_id)
@@ -101,21 +100,6 @@ def read_progress(reader: StatusReader, matrix: SyncMatrix, matrix_version: obje
     except ConfigDBSyncError as error:
         _LOG.debug("environment %d: cannot read the overrides: %s", environment_id, error)
         return OverrideProgress()
-
-
-def _list_summaries(reader: StatusReader, environment_id: int, *, is_large: bool) -> list[OverrideSummary] | None:
-    """Return the non-empty override documents, or None if the server cannot list them."""
-
-    def fetch() -> list[OverrideSummary]:
-        return reader.documents.get_client().list_overrides(environment_id)
-
-    try:
-        if not is_large:
-            return fetch()
-        period = reader.history.clock.monotonic() // _SUMMARY_CACHE_SECONDS
-        return reader.history.progress_cache.get_or_compute(("summaries", environment_id), period, fetch)
-    except UnsupportedError:
-        return None
 
 
 def compute_file_states(

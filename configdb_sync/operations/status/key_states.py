@@ -5,6 +5,7 @@ because an edit can add any key to the file, and the findings do not record ever
 """
 
 import hashlib
+import json
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 
@@ -42,8 +43,8 @@ class KeyStates:
         return [state for state in State if state in states - {State.CURRENT}] or [State.CURRENT]
 
 
-def read_key_states(reader: StatusReader, environment_id: int, revision: str | None) -> KeyStates:
-    """Return an environment's key states. They are cached unless ConfigDB's ``revision`` is unknown."""
+def read_key_states(reader: StatusReader, environment_id: int, keys: Set[str], revision: str | None) -> KeyStates:
+    """Return the states under some top-level keys. They are cached unless ConfigDB's ``revision`` is unknown."""
     history = reader.history
     findings, decision = history.findings.list_open(environment_id), read_decision(history, environment_id)
     # A file that someone has just created on a node is known only from its finding.
@@ -60,11 +61,11 @@ def read_key_states(reader: StatusReader, environment_id: int, revision: str | N
                 found.append(("", State.UNKNOWN))
             found += [(problem.data_source or "", State.FAILED) for problem in row.problems]
             entries[row.node] = [KeyState(row.node, (), [source], state) for source, state in found]
-        for entry in () if decision.run_id else reader.documents.list_key_states(environment_id):
-            if entry.node in entries and entry.state is not State.MISSING:
+        for entry in () if decision.run_id else reader.documents.list_key_states(environment_id, keys):
+            if entry.node in entries and entry.key[0] in keys and entry.state is not State.MISSING:
                 entries[entry.node].append(entry)
-        return KeyStates(entries, hashlib.sha256(repr(entries).encode()).hexdigest())
+        return KeyStates(entries, hashlib.sha256(json.dumps(entries).encode()).hexdigest())
 
     stamp = TrackedNodeStore(history.database, environment_id).read_stamp()
     version = (revision or object(), matrix_version, findings, stamp, decision)
-    return history.progress_cache.get_or_compute(("all_key_states", environment_id), version, build)
+    return history.cache.get_or_compute(("key_states", environment_id, frozenset(keys)), version, build)

@@ -128,7 +128,8 @@ def test_unchanged_poll_reads_no_document(cloud: Cloud, api: AdminEndpoint, monk
     etag = api.get(f"{URL}?key=workers").etag
     cloud.sync()
     assert api.get(f"{URL}?key=nova", if_none_match=etag).status == 200
-    for method in ("get_with_etag", "get_etags"):
+    assert api.get(f"{URL}?key=workers", if_none_match=etag).status == 304
+    for method in ("get_with_etag", "get_etags", "get_documents"):
         monkeypatch.delattr(ConfigDBClient, method)
     assert api.get(f"{URL}?key=workers", if_none_match=etag).status == 304
 

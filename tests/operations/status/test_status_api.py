@@ -58,7 +58,8 @@ def create_history(database: Database, levels: tuple[tuple[str, str], ...] = LEV
 def reader(database: Database, database_url: str, registry: Registry) -> StatusReader:
     insert_environment_records(database_url, ENV, node_count=12)
     documents = Mock(spec=DocumentReader)
-    documents.get_client.side_effect = UnavailableError("ConfigDB is unavailable")
+    outage = UnavailableError("ConfigDB is unavailable")
+    documents.get_client.side_effect = documents.list_override_documents.side_effect = outage
     documents.list_overrides.side_effect = documents.load_inventory.side_effect = NotFoundError("no such environment")
     return StatusReader(registry, create_history(database), documents)
 

@@ -7,20 +7,20 @@ from datetime import datetime
 from configdb_sync.basics.common.names import parse_level_path
 from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.core.inventory.nodes import UnknownNodeError
-from configdb_sync.errors import ConfigDBSyncError, NotFoundError, UnsupportedError
+from configdb_sync.errors import ConfigDBSyncError, NotFoundError
 from configdb_sync.operations.status.export import StatusExport
 from configdb_sync.operations.status.notes import iter_notes
-from configdb_sync.operations.status.parameters import DocumentQuery, MatrixQuery, OverridesQuery
+from configdb_sync.operations.status.parameters import MatrixQuery, OverridesQuery
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links, Navigation, format_environment_title, format_level
-from configdb_sync.operations.status.views.documents import LayersView, get_layers
+from configdb_sync.operations.status.views.documents import LeafItem, build_leaf_item, read_leaves
 from configdb_sync.operations.status.views.matrix import MatrixView, get_matrix
 from configdb_sync.operations.status.views.overrides import OverridePage, list_overrides
 from configdb_sync.operations.status.views.runs import RunItem, list_runs
 from configdb_sync.tenants.errors import ResourceNotFoundError
-from configdb_sync.tenants.parameters import NumberedPageQuery
-from configdb_sync.tenants.queries import SourceOwner
+from configdb_sync.tenants.parameters import NumberedPageQuery, parse_level
+from configdb_sync.tenants.queries import SourceOwner, build_document_address
 
 MAX_DOCUMENTS = 100
 MAX_LEAVES = 5000
@@ -69,7 +69,9 @@ class FileLinks(Links):
 class _FileDocument:
     anchor: str
     level: str
-    layers: LayersView
+    name: str
+    leaves: list[LeafItem]
+    overridden_count: int
 
 
 @dataclass
@@ -126,18 +128,20 @@ def _add_documents(reader: StatusReader, section: _EnvironmentSection) -> None:
             section.omitted_count += 1
         else:
             section.documents.append(document)
-            leaf_count += len(document.layers.leaves)
+            leaf_count += len(document.leaves)
 
 
 def _read_document(reader: StatusReader, owner: SourceOwner, level: str) -> _FileDocument | None:
     """Return a data source's keys at a level, or None if ConfigDB has no such document."""
     resource = owner.resource
     try:
-        layers = get_layers(reader, resource.environment, resource.name, DocumentQuery(level=level, limit=MAX_LEAVES))
+        address = reader.documents.resolve(build_document_address(resource, parse_level(level)))
+        leaves, masker = read_leaves(reader, address)
     except NotFoundError, ResourceNotFoundError, UnknownNodeError:
         return None  # The node failed before its first upload.
     anchor = f"d-{resource.environment}-{percent_encode(resource.name)}-{percent_encode(level)}"
-    return _FileDocument(anchor, level, layers)
+    items = [build_leaf_item(leaf, masker) for leaf in leaves[:MAX_LEAVES]]
+    return _FileDocument(anchor, level, resource.name, items, sum(leaf.is_overridden for leaf in leaves))
 
 
 def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tuple[SourceOwner, str]]:
@@ -148,10 +152,8 @@ def _select_documents(reader: StatusReader, matrix: MatrixView) -> Iterator[tupl
         if owner.resource.definition
     }
     documents = reader.documents
-    try:
-        overrides = documents.get_client().list_overrides(matrix.environment)
-    except UnsupportedError:
-        overrides = []  # This server cannot list overrides, but the nodes' documents still show them.
+    # If the server cannot list overrides, the nodes' documents still show them.
+    overrides = documents.list_override_documents(matrix.environment) or ()
     removed_levels = {node.levels for node in documents.load_inventory(matrix.environment).removed_nodes}
     sources_and_levels = [
         (override.data_source, format_level(dict(levels)))

@@ -91,29 +91,32 @@ class HistoryView(DataSourceView, kw_only=True):
 def get_layers(reader: StatusReader, environment_id: int, data_source: str, query: DocumentQuery) -> LayersView:
     """Return a page of a data source's keys at a level, each with its value, override and effective value."""
     owner, address = _locate_document(reader, environment_id, data_source, query)
-    client = reader.documents.get_client()
-    all_leaves = list_leaves(*read_levels(client, address.env, address.levels, address.definition))
-    if any(leaf.override_level for leaf in all_leaves) and (node := find_node(reader, address.env, address.levels)):
-        statuses = reader.documents.list_overrides(environment_id, expiring=None, node=node.id)
-        all_leaves = restrict_overrides(all_leaves, [status.key for status in statuses])
-    masker = reader.documents.load_masker(address.env, address.levels)
-    # Key paths can contain secrets, so mask them first. Otherwise a secret could appear in the pagination marker,
-    # or be guessed letter by letter with the filter.
-    leaves = [(masker.mask_path(leaf.path), leaf) for leaf in all_leaves]
+    all_leaves, masker = read_leaves(reader, address)
+    # Key paths can contain secrets, so only masked paths are used. Otherwise a secret could appear in the pagination
+    # marker, or be guessed letter by letter with the filter.
+    leaves = all_leaves
     if query.key:
-        leaves = [(key, leaf) for key, leaf in leaves if query.key.casefold() in format_key(key).casefold()]
+        leaves = [leaf for leaf in leaves if any_field_contains([format_key(masker.mask_path(leaf.path))], query.key)]
     if query.text:
-        leaves = [(key, leaf) for key, leaf in leaves if _has_text(build_leaf_item(leaf, masker), query.text)]
+        leaves = [leaf for leaf in leaves if _has_text(build_leaf_item(leaf, masker), query.text)]
     limit = reader.limits.select_page_size(query.limit, reader.limits.max_page_size)
-    page = paginate(leaves, query.marker, limit, lambda item: format_marker(item[0]))
+    page = paginate(leaves, query.marker, limit, lambda leaf: format_marker(masker.mask_path(leaf.path)))
     return LayersView(
         **msgspec.structs.asdict(_build_document_view(reader, owner, address)),
         level=dict(address.levels),
         key_count=len(all_leaves),
         overridden_count=sum(leaf.is_overridden for leaf in all_leaves),
-        leaves=[build_leaf_item(leaf, masker) for _, leaf in page.items],
+        leaves=[build_leaf_item(leaf, masker) for leaf in page.items],
         leaves_next=build_next_page_url(environment_id, f"resources/{quote_path(data_source)}", query, page.marker),
     )
+
+
+def read_leaves(reader: StatusReader, address: DocumentAddress) -> tuple[list[Leaf], Masker]:
+    """Return all keys of a document, overridden keys first, and the masker that hides their secrets."""
+    leaves = list_leaves(*read_levels(reader.documents.get_client(), address.env, address.levels, address.definition))
+    if any(leaf.override_level for leaf in leaves) and (node := find_node(reader, address.env, address.levels)):
+        leaves = restrict_overrides(leaves, reader.documents.list_node_rules(address.env, node))
+    return leaves, reader.documents.load_masker(address.env, address.levels)
 
 
 def get_history(reader: StatusReader, environment_id: int, data_source: str, query: DocumentQuery) -> HistoryView:
@@ -155,11 +158,12 @@ def build_leaf_item(leaf: Leaf, masker: Masker) -> LeafItem:
     def mask(value: Json) -> Json:
         return UNSET if value is ABSENT else masker.mask(leaf.path, value)
 
+    effective = mask(leaf.effective)
     return LeafItem(
         key=list(masker.mask_path(leaf.path)),
-        values=mask(leaf.values),
+        values=effective if leaf.values is leaf.effective else mask(leaf.values),
         override=mask(leaf.override),
-        effective=mask(leaf.effective),
+        effective=effective,
         overridden=leaf.is_overridden,
         level=leaf.level,
         override_level=leaf.override_level,

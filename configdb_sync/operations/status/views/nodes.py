@@ -81,7 +81,7 @@ def get_node(reader: StatusReader, environment_id: int, node_id: str) -> NodeVie
     node = reader.load_nodes(environment_id).get(node_id)
     overrides, changes = [], []
     if node is not None:
-        statuses = reader.documents.list_overrides(environment_id, expiring=None, node=node_id)
+        statuses = reader.documents.list_overrides(environment_id, node=node_id)
         overrides = [build_override_item(status, owners) for status in statuses if status.nodes]
         changes = list_recent_changes(reader, environment_id, lambda entry: node_id in entry.nodes)
     findings = [finding for finding in reader.history.findings.list_open(environment_id) if finding.node == node_id]
