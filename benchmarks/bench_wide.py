@@ -70,6 +70,11 @@ def _time_large_rule_set(count: int) -> dict[str, float]:
         installation.run_command(Case("sync --from nodes"))
         commands = ("override apply options.json", "sync", "override list")
         seconds = {text: installation.run_command(Case(text)) for text in commands}
+        installation.write_rule_set("options", wide_cases.build_options(count, value=20))
+        seconds["override apply, with new values"] = installation.run_command(Case(commands[0]))
+        other_tool = wide_cases.build_options(2 * count)[count:]
+        installation.write_rule_set("other", other_tool)
+        seconds["override apply, by another tool"] = installation.run_command(Case("override apply other.json"))
         with installation.serve("tenants", "--admin", "127.0.0.1:0") as service:
             case = Case(f"GET /environments/{ENVIRONMENT_ID}/rules/options")
             seconds["GET"] = min(service.request(case) for _ in range(_GET_COUNT))

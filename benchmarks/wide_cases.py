@@ -44,10 +44,10 @@ NOT_TIMED = {
 }
 
 
-def build_options(count: int) -> list[dict[str, Any]]:
+def build_options(count: int, value: int = 10) -> list[dict[str, Any]]:
     """Return entries that set service options on all nodes."""
     keys = (f"nova.conf:DEFAULT/quota_{number}" for number in range(count))
-    return [{"key": key, "value": 10, "all": True, "new_key": True} for key in keys]
+    return [{"key": key, "value": value, "all": True, "new_key": True} for key in keys]
 
 
 def build_rule_sets(node_count: int) -> dict[str, list[dict[str, Any]]]:

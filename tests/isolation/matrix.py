@@ -177,6 +177,8 @@ def _iter_configdb_probes(services: Services) -> Iterator[Probe]:
         kinds = re.findall(r"document\((\w+)\)", route.pattern) or ["overrides"]
         operations = "".join(re.findall(r"any\((.*?)\)", route.pattern)).split(",")
         queries = ("", "?effective", "?version=1") if route.handler.__name__ == "get_document" else ("",)
+        if route.pattern.endswith("/documents"):
+            queries = ('?select={"levels":[["nodes","2"]],"kinds":["values"]}',)
         names = [(name, by_id) for name in ("globals", "bookkeeping") for by_id in (False, True)]
         for shape in itertools.product(
             (*route.methods, *(["HEAD"] if "GET" in route.methods else [])),

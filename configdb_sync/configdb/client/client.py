@@ -365,7 +365,7 @@ class ConfigDBClient(BaseClient):
         """
         if not self.get_capabilities().supports_etags:
             return {}
-        select = {"levels": sorted(path[-1] if path else ("", "") for path in paths), "kinds": list(kinds)}
+        select: Json = {"levels": sorted(path[-1] if path else ("", "") for path in paths), "kinds": list(kinds)}
         path = f"{api_paths.build_environment_path(env_id)}/documents?{urlencode({'select': jsonvalues.dumps(select)})}"
         call = ApiCall("GET", path, idempotent=True, accept=frozenset({400, 403, 404, 414}))
         response = self._call(call)

@@ -76,7 +76,7 @@ def _read(
     ]
     texts = read_member_texts(connection, [document.version_id for *_, document in documents if not document.is_empty])
     positions: dict[str, int] = {}
-    index = []
+    index: BatchIndex = []
     for level, definition_id, kind, document in documents:
         lines = [positions.setdefault(text, len(positions)) for text in texts.get(document.version_id, ())]
         index.append((level, definition_id, kind, document.digest, lines))

@@ -2,13 +2,18 @@
 
 from typing import Any
 
+import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from sqlalchemy import event
 
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, hash_document
 from configdb_sync.configdb.client import level_merge
+from configdb_sync.infrastructure.policy.enforcer import Policy
+from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.web.access import TokenAccess
 from tests.configdb.server.conftest import WITH_ENCRYPTION_TOO, MakeServer
+from tests.support.clocks import ManualClock
 from tests.support.configdb_server import CLUSTER, NODE, ROOT, Api
 
 pytestmark = WITH_ENCRYPTION_TOO
@@ -135,3 +140,13 @@ def test_revision_is_computed_again_only_after_a_commit(server: Api, make_server
         assert server.get("/environments/5/revision").data == revisions[-1]
         assert statements
         assert not any("GROUP BY" in statement for statement in statements)
+
+
+@pytest.mark.parametrize(("denied", "status"), [("metrics", 200), ("get", 403), ("bookkeeping", 403)])
+def test_batch_needs_access_to_all_that_it_contains(server, make_server, tmp_path, denied, status):
+    policy_file = tmp_path / "policy.yaml"
+    policy_file.touch(0o600)
+    policy_file.write_text(f'"configdb:{denied}": "!"')
+    api = make_server(access=TokenAccess("t" * 32), policy=Policy(ManualClock(), build_default_rules(), policy_file))
+    url = '/environments/5/documents?select={"levels":[["nodes","n1"]],"kinds":["overrides"]}'
+    assert api.get(url, headers={"X-Auth-Token": "t" * 32}).status_code == status

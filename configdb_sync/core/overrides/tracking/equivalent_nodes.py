@@ -77,7 +77,8 @@ def select_keys(node: TrackedNode, top_level_keys: Collection[str] | None) -> Tr
     return TrackedNode(
         tuple(entry for entry in node.keys if entry.key[0] in names),
         check=KeyCheck(
-            *(frozenset(key for key in keys if key[0] in names) for keys in (check.pending, check.untracked)),
+            frozenset(key for key in check.pending if key[0] in names),
+            frozenset(key for key in check.untracked if key[0] in names),
             check.seen,
             check.is_missing,
         ),

@@ -9,13 +9,16 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from datetime import datetime
 from enum import Enum, auto
+from functools import cache
 from itertools import product
 
 from configdb_sync.basics.common.wording import format_names
-from configdb_sync.core.inventory.keys import get_value, is_prefix
+from configdb_sync.core.inventory.keys import KeyIndex, get_value, is_prefix
 from configdb_sync.core.overrides.model.raw_documents import build_mapping
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.errors import SettingsError
+
+_OPTION_DEPTH = 3
 
 
 class TakeoverError(SettingsError):
@@ -52,14 +55,20 @@ def resolve_ownership(
     Raises ``TakeoverError``.
     """
     old_by_id = {rule.id: rule for rule in old_rules if not rule.is_expired(now)}
-    old_by_key = defaultdict(list)
-    for rule in old_by_id.values():
-        old_by_key[rule.scope, rule.key[0], rule.manager].append(rule)
-    managers = {rule.manager for rule in old_rules}
     rules_by_id, conflicts = {rule.id: rule for rule in rules}, []
+    old_by_scope, removed = defaultdict(list), defaultdict(list)
+    for rule in old_by_id.values():
+        old_by_scope[rule.scope].append(rule)
+        if rule.id not in rules_by_id:
+            removed[rule.scope, rule.key[0], rule.manager].append(rule)
+    index_scope = cache(lambda scope: KeyIndex(old_by_scope[scope]))
+    managers = {manager for *_, manager in removed}
     for rule in requested:
         old = old_by_id.get(rule.id)
-        others = [item for name in managers - {rule.manager} for item in old_by_key[rule.scope, rule.key[0], name]]
+        # The parameters of one service option can cover each other.
+        nearby = index_scope(rule.scope).find_overlapping(rule.key[:_OPTION_DEPTH])
+        nearby += (item for name in managers - {rule.manager} for item in removed[rule.scope, rule.key[0], name])
+        others = [item for item in dict.fromkeys(nearby) if item.manager != rule.manager]
         if ownership is Ownership.SHARE and old and old.manager != rule.manager and rule.has_same_effect(old):
             rules_by_id |= {other.id: other for other in others if rule.replaces(other)}
             continue

@@ -1,0 +1,90 @@
+"""A change costs what it changes, and the work that it saves hides nothing."""
+
+import pytest
+
+from configdb_sync.core.overrides.store.storage import OverrideStorage
+from configdb_sync.core.overrides.view import OverrideView
+
+pytestmark = [pytest.mark.slow, pytest.mark.parametrize("server", ["sqlite"])]
+
+NODE_IDS = range(1, 13)
+
+
+@pytest.fixture
+def uneven_cloud(empty_cloud):
+    """Twelve nodes, of which some differ in their roles, in Fuel's values, in their files or in their own rules."""
+    cloud = empty_cloud
+    for node_id in NODE_IDS:
+        cloud.add_node(node_id, "controller" if node_id < 4 else "compute", workers=8 if node_id == 5 else 2)
+    cloud.write(6, "globals", {"workers": 3})
+    cloud.sync()
+    for node_id in NODE_IDS:
+        cloud.env.overrides.set("asset", f"A-{node_id}", node=node_id, new_key=True)
+    cloud.env.overrides.set("workers", 4, node=7)
+    return cloud
+
+
+@pytest.fixture
+def read_ids(monkeypatch):
+    """The IDs of the nodes whose documents have been read."""
+    node_ids, read_nodes = [], OverrideStorage.read_nodes
+
+    def record(*arguments):
+        for data in read_nodes(*arguments):
+            node_ids.append(data.node.id)
+            yield data
+
+    monkeypatch.setattr(OverrideStorage, "read_nodes", record)
+    return node_ids
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "synced_ids"),
+    [("workers", 8, []), ("workers", 8, NODE_IDS), ("nova.port", 2, [2, 8, 9]), ("nova", {"port": 3}, NODE_IDS)],
+)
+def test_repeated_change_reports_all_nodes_but_reads_few(uneven_cloud, read_ids, monkeypatch, key, value, synced_ids):
+    def repeat():
+        read_ids.clear()
+        result = uneven_cloud.env.overrides.set(key, value, all_nodes=True)
+        return result.change, result.statuses, result.warnings, result.node_ids
+
+    repeat()
+    if synced_ids:
+        uneven_cloud.sync(node=list(synced_ids))
+    result = repeat()
+    assert len(read_ids) <= 7
+    monkeypatch.setattr(OverrideView, "choose_representatives", lambda *_, **__: {})
+    assert repeat() == result
+    assert len(read_ids) == len(NODE_IDS)
+
+
+def test_repeated_value_with_a_new_reason_is_stored_for_all_nodes(uneven_cloud):
+    uneven_cloud.env.overrides.set("workers", 6, all_nodes=True)
+    result = uneven_cloud.env.overrides.set("workers", 6, all_nodes=True, reason="load")
+    assert [rule.reason for rule in result.added_rules] == ["load"]
+    assert list(result.statuses[0].nodes) == [str(node_id) for node_id in NODE_IDS]
+
+
+def test_repeated_change_renders_the_nodes_after_an_exception_has_expired(uneven_cloud):
+    uneven_cloud.env.overrides.set("workers", 6, all_nodes=True)
+    uneven_cloud.env.overrides.set("workers", 7, role="compute", duration="1h")
+    uneven_cloud.clock.sleep(7200)
+    uneven_cloud.cli("status")
+    uneven_cloud.env.overrides.set("workers", 6, all_nodes=True)
+    assert {uneven_cloud.read_effective(node_id)["workers"] for node_id in range(8, 13)} == {6}
+
+
+def test_change_for_one_node_reads_no_other(uneven_cloud, read_ids):
+    uneven_cloud.env.overrides.set("workers", 5, node=9)
+    assert read_ids == ["9"]
+
+
+def test_client_sees_another_masters_change_to_the_rules_that_it_wrote(cloud):
+    with cloud.env.session.open_client() as client:
+        storage = OverrideStorage.open(client, 5)
+        cloud.env.overrides.set("workers", 4, all_nodes=True)
+        document, etag = storage.read_rules_document()
+        assert storage.write_rules(storage.parse_rules(document), document, etag, has_history_entry=False)
+        assert [rule.value for rule in storage.read_rules().rules] == [4]
+        cloud.add_master().env.overrides.set("workers", 5, all_nodes=True)
+        assert [rule.value for rule in storage.read_rules().rules] == [5]
