@@ -193,13 +193,9 @@ class ServiceApi:
 
     def list_node_rules(self, environment_id: int, node: Node) -> Sequence[Rule]:
         """Return the rules and raw overrides for a node, including other tools' edits. This computes no states."""
-
-        def read() -> list[Rule]:
-            with self.open_view(environment_id) as view:
-                rules = view.adopt(self.read_rules(environment_id), [node.levels]).rule_set.rules
-            return [shown for rule in rules if rule.scope.matches(node) for shown in rule.shown]
-
-        return self._cached(environment_id, "node's rules", read, (self._read_data_version(environment_id), node))
+        with self.open_view(environment_id) as view:
+            rules = view.adopt(self.read_rules(environment_id), [node.levels]).rule_set.rules
+        return [shown for rule in rules if rule.scope.matches(node) for shown in rule.shown]
 
     def list_override_documents(self, environment_id: int) -> Sequence[OverrideSummary] | None:
         """Return the non-empty override documents, or None if the server cannot list them."""

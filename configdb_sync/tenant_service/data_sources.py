@@ -34,14 +34,14 @@ def show_data_source(request: Request[DataSourceQuery]) -> ApiResponse:
     return respond_with_row(request, resource, lambda: build_data_source_view(path.tenant, resource), is_fresh=is_fresh)
 
 
-def _refresh_and_read_version(request: Request[DataSourceQuery]) -> object:
+def _refresh_and_check(request: Request[DataSourceQuery]) -> None:
+    """Refresh the status. Raise an error if the level is malformed, or the data source is not the tenant's."""
     parse_level(request.query.level or "")
     refresh_status(request)
     request.context.registry.get_data_source(request.resource)
-    return read_data_version(request)
 
 
-@cache_etag(_refresh_and_read_version)
+@cache_etag(_refresh_and_check, read_data_version)
 def _show_effective_data(request: Request[DataSourceQuery]) -> ApiResponse:
     """Show a data source with its effective data at a level.
 

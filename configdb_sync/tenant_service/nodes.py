@@ -21,7 +21,7 @@ from configdb_sync.operations.status.key_states import KeyStates, read_key_state
 from configdb_sync.operations.status.views.nodes import NodeItem
 from configdb_sync.tenant_service.errors import explain_invalid_input
 from configdb_sync.tenant_service.messages import encode_body, respond_with_etag, respond_with_view
-from configdb_sync.tenant_service.polling import cache_etag, read_reader_map
+from configdb_sync.tenant_service.polling import cache_etag, read_data_version, read_reader_map, read_status
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenant_service.status_page.handlers import open_status_reader
 from configdb_sync.tenants.parameters import PageQuery, RequiredText
@@ -118,14 +118,12 @@ def list_node_values(request: Request[NodeValuesQuery]) -> ApiResponse:
     return respond_with_etag(request, etag, lambda: encode_body(read_view()))
 
 
-def _read_tenant_version(request: Request[KeysQuery]) -> object:
-    # This raises an error if the environment is not one of the tenant's environments.
+def _check_ownership(request: Request[KeysQuery]) -> None:
+    """Raise an error if the environment is not one of the tenant's environments."""
     request.context.registry.locate(request.resource)
-    revision = request.context.documents.read_nodes_revision(request.environment)
-    return revision or object(), _read_states(request, revision).digest
 
 
-@cache_etag(_read_tenant_version, read_reader_map)
+@cache_etag(_check_ownership, read_data_version, read_status, read_reader_map)
 def list_tenant_nodes(request: Request[KeysQuery]) -> ApiResponse:
     """List the nodes with their ConfigDB levels, and look up the requested keys in the tenant's data sources."""
     context, query, tenant_id = request.context, request.query, request.resource.tenant

@@ -6,6 +6,7 @@ from typing import Any
 
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines
+from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.tenant_service.messages import respond_conditionally
 from configdb_sync.tenant_service.routing import Request
 
@@ -16,7 +17,8 @@ def cache_etag(*read_versions: Callable[[Request[Any]], object]) -> Callable[[Ha
     """Decorate a handler, so that it is not called if the client has its last response and nothing has changed.
 
     Only the headers are kept, so a body is always current. Any commit to the state database counts as a change.
-    ``read_versions`` must cover everything else that the response depends on, such as ConfigDB and the time.
+    ``read_versions`` must cover everything else that the response depends on, such as ConfigDB and the time. They
+    are called in order for every request, so they can also make the checks that a 304 must not skip.
     """
 
     def decorate(handler: Handler) -> Handler:
@@ -24,7 +26,7 @@ def cache_etag(*read_versions: Callable[[Request[Any]], object]) -> Callable[[Ha
         def respond(request: Request[Any]) -> ApiResponse:
             context = request.context
             # The state database comes last, because the other functions may refresh the stored status.
-            version = [read(request) for read in read_versions], context.registry.database.read_version()
+            version = [_read_token(request, read) for read in read_versions], context.registry.database.read_version()
             key = request.match.build_url(), request.query, request.is_public, request.may_read_secrets
             headers_by_etag: dict[str, HeaderLines] = context.etags.get_or_compute(key, version, dict)
             for etag, headers in headers_by_etag.copy().items():
@@ -42,12 +44,23 @@ def cache_etag(*read_versions: Callable[[Request[Any]], object]) -> Callable[[Ha
     return decorate
 
 
+def _read_token(request: Request[Any], read_version: Callable[[Request[Any]], object]) -> object:
+    """Return a small stand-in for a version, which may be too large to keep for each URL."""
+    version = read_version(request)
+    return version and request.context.etags.get_or_compute((read_version, request.environment), version, object)
+
+
 def read_data_version(request: Request[Any]) -> object:
     """Return the version of the requested environment's documents, rules and key states."""
     try:
         return request.context.documents.read_version(request.environment)
     except ConfigDBSyncError:
         return object()  # The handler decides how to report the error.
+
+
+def read_status(request: Request[Any]) -> object:
+    """Return the status of the requested environment, which can change with the time alone."""
+    return request.context.history and read_decision(request.context.history, request.environment)
 
 
 def read_reader_map(request: Request[Any]) -> object:

@@ -208,6 +208,8 @@ class Masker:
         """Like ``mask``, but mask only ``secret_keys`` and ``secret_values``, not values that merely look secret."""
         if path in self.secret_keys or (isinstance(value, str) and self.contains_secret_value(value)):
             return self._mask_leaves(path, value, secret=True)
+        if path and not self.secret_values and path[0] not in self._secret_keys_by_block:
+            return value
         if isinstance(value, dict):
             return {key: self.mask_sensitive((*path, key), child) for key, child in value.items()}
         return [self.mask_sensitive(path, child) for child in value] if isinstance(value, list) else value

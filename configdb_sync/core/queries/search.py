@@ -6,7 +6,7 @@ This module performs no I/O.
 import fnmatch
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache, partial
 
@@ -101,7 +101,7 @@ class Pattern:
             return self.is_in_text(text) or self.is_in_text(path[-1])
         if text == self.value:
             return True
-        return is_json_equal(masker.mask(path, value), value) and _compile_glob(self.value).fullmatch(text) is not None
+        return _compile_glob(self.value).fullmatch(text) is not None and is_json_equal(masker.mask(path, value), value)
 
     @cached_property
     def spellings(self) -> set[str]:
@@ -166,18 +166,21 @@ class Search:
     def __init__(self, pattern: Pattern, masker: Masker) -> None:
         self._pattern = pattern
         self.masker = masker.with_secrets(values=pattern.spellings) if pattern.spellings else masker
-        self._latest: dict[str, tuple[Document, dict[str, list[tuple[KeyPath, Json]]]]] = {}
+        self._latest: dict[Hashable, tuple[Document, dict[str, list[tuple[KeyPath, Json]]]]] = {}
         self._matches_by_block: BlockMemo[list[tuple[KeyPath, Json]]] = BlockMemo()
 
-    def find_matches(self, data_source: str, document: Document) -> list[tuple[KeyPath, Json]]:
-        """Return each matching key of a document with its value. A subkey is included only if it also matches."""
-        # Most blocks are the same objects as in the data source's previous document, so they reveal nothing new.
-        previous, matches = self._latest.get(data_source, ({}, {}))
+    def find_matches(self, series: Hashable, document: Document) -> list[tuple[KeyPath, Json]]:
+        """Return each matching key of a document with its value. A subkey is included only if it also matches.
+
+        ``series`` is the same for similar documents, such as one data source on different nodes.
+        """
+        # Most blocks are the same objects as in the series' previous document, so they reveal nothing new.
+        previous, matches = self._latest.get(series, ({}, {}))
         new_blocks = {key: block for key, block in document.items() if previous.get(key, ABSENT) is not block}
         self.masker = self.masker.with_secrets_in([new_blocks])
         for key, block in new_blocks.items():
-            matches[key] = self._matches_by_block.compute((data_source, key), partial(self._search_block, key), block)
-        self._latest[data_source] = document, matches
+            matches[key] = self._matches_by_block.compute((series, key), partial(self._search_block, key), block)
+        self._latest[series] = document, matches
         return [match for key in document for match in matches[key]]
 
     def _search_block(self, key: str, block: Json) -> list[tuple[KeyPath, Json]]:

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from itertools import chain
 
 from configdb_sync.basics.common.jsonvalues import Json, dumps_canonical
 from configdb_sync.basics.common.names import LevelPath
@@ -37,24 +36,13 @@ def find_stored_keys(
     The entries for each key are ordered from the environment level down. Raises ``ConfigDBError``.
     """
     reader = DocumentReader(client, environment_id)
-    matches_by_etag: dict[tuple[str, str | None], list[tuple[KeyPath, Json]]] = {}
-
-    def search_document(levels: LevelPath, source: str, kind: str) -> list[tuple[KeyPath, Json]]:
-        document, etag = reader.read(levels, definition_ids[source], kind)
-        # Many nodes have the same document.
-        if etag is None or (source, etag) not in matches_by_etag:
-            matches_by_etag[source, etag] = search.find_matches(source, document)
-        return matches_by_etag[source, etag]
-
-    def search_level(levels: LevelPath) -> list[StoredKey]:
-        return [
-            StoredKey(source, path, kind, value, (levels,))
-            for source in definition_ids
-            for kind in (VALUES, OVERRIDES)
-            for path, value in search_document(levels, source, kind)
-        ]
-
-    return _group_equal_values_by_depth(chain.from_iterable(map(search_level, reader.prefetch(level_paths, tuple))))
+    return _group_equal_values_by_depth(
+        StoredKey(source, path, kind, value, (levels,))
+        for levels in reader.prefetch(level_paths, tuple)
+        for source, definition_id in definition_ids.items()
+        for kind in (VALUES, OVERRIDES)
+        for path, value in search.find_matches((source, kind), reader.read(levels, definition_id, kind).document)
+    )
 
 
 def find_everywhere(stored: Iterable[StoredData], search: Search) -> list[StoredKey]:

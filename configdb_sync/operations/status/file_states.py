@@ -79,6 +79,7 @@ def read_progress(reader: StatusReader, matrix: SyncMatrix, matrix_version: obje
         cache_version = (
             matrix_version,
             reader.history.clock.monotonic() // _UNLISTED_CACHE_SECONDS if summaries is None else summaries,
+            reader.documents.load_inventory(environment_id),
             rule_set.revision,
             rule_set.holds,
             TrackedNodeStore(reader.history.database, environment_id).read_stamp(),

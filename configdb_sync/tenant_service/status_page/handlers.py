@@ -14,7 +14,6 @@ from configdb_sync.operations.status.parameters import (
     OverridesQuery,
     SearchQuery,
 )
-from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.operations.status.reader import StatusReader
 from configdb_sync.operations.status.views import (
     documents,
@@ -29,7 +28,7 @@ from configdb_sync.operations.status.views import (
 from configdb_sync.operations.status.views.search import search_environment
 from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
 from configdb_sync.tenant_service.messages import respond_with_view
-from configdb_sync.tenant_service.polling import cache_etag, read_data_version, read_reader_map
+from configdb_sync.tenant_service.polling import cache_etag, read_data_version, read_reader_map, read_status
 from configdb_sync.tenant_service.routing import Request
 from configdb_sync.tenants.parameters import NumberedPageQuery, Query
 
@@ -46,10 +45,6 @@ def _read_files_version(request: Request[Any]) -> object:
     reader = open_status_reader(request)
     files = matrix.read_files(reader, request.environment)
     return files.cache_version, list_uploaded_edits(reader.history.findings, request.environment)
-
-
-def _read_decision(request: Request[Any]) -> object:
-    return read_decision(open_status_reader(request).history, request.environment)
 
 
 def _find_running(request: Request[Any]) -> object:
@@ -128,7 +123,7 @@ def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
     return respond_with_view(request, nodes.look_up_key(reader, request.environment, request.query))
 
 
-@cache_etag(read_data_version, _read_decision)
+@cache_etag(read_data_version, read_status)
 def show_document(request: Request[DocumentQuery]) -> ApiResponse:
     """Show a data source's values, overrides and effective data at a level, or its version history."""
     reader = open_status_reader(request)

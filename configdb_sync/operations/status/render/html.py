@@ -12,7 +12,7 @@ import shlex
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from datetime import UTC, datetime
-from functools import cache
+from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -125,11 +125,13 @@ def _format_time(time: datetime | str) -> str:
     return f"{time.astimezone(UTC):%Y-%m-%d %H:%M:%S}"
 
 
+@lru_cache(maxsize=1024, typed=True)  # Most nodes have the same keys and values.
 def allow_breaks_between_words(name: str) -> Markup:
     """Allow a line break after each slash, dot and double colon in a name."""
     return Markup("<wbr>").join(escape_invisible(part) for part in _AFTER_SEPARATOR.split(name))
 
 
+@lru_cache(maxsize=1024, typed=True)
 def allow_breaks_in_long_words(text: str) -> Markup:
     """Allow line breaks at punctuation in long unbroken strings, such as URLs, so that they fit narrow screens."""
     # Because the pattern has a capturing group, split() returns the long strings at the odd indexes.

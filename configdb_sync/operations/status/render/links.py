@@ -79,9 +79,4 @@ def format_level(level: Mapping[str, str]) -> str:
 
 def quote_level(level: Mapping[str, str] | None) -> str | None:
     """Return a level path as a query value, such as ``nodes%3D46``, or None if the level is unknown."""
-    if level is None:
-        return None
-    text = format_level(level)
-    name, _, value = text.partition("=")
-    # Use a fast path for simple levels, because a large matrix calls this function thousands of times.
-    return f"{name}%3D{value}" if (name + value).isalnum() and text.isascii() else percent_encode(text)
+    return None if level is None else percent_encode(format_level(level))
