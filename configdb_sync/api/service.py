@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 from configdb_sync.api.environment import Environment
@@ -27,12 +27,17 @@ from configdb_sync.configdb.client.model import VALUES, ChangeAuthor, DocumentAd
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Selection
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
-from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.model.rules import Rule, Target
 from configdb_sync.core.overrides.model.tenant_secrets import SecretScan, TenantSecrets, read_plugin_blocks
 from configdb_sync.core.overrides.parse.file import OverridesFile
 from configdb_sync.core.overrides.parse.file_apply import ApplyOptions, apply_overrides_file
 from configdb_sync.core.overrides.parse.raw_documents import RawDocuments
-from configdb_sync.core.overrides.report.managed_rules import ManagedRules, compute_version, group_by_manager
+from configdb_sync.core.overrides.report.managed_rules import (
+    ManagedRules,
+    compute_version,
+    group_by_manager,
+    list_known_rules,
+)
 from configdb_sync.core.overrides.report.results import ApplyResult, OverrideStatus
 from configdb_sync.core.overrides.store.storage import OverrideStorage, check_rules_exist
 from configdb_sync.core.overrides.tracking.states import KeyState
@@ -124,6 +129,10 @@ class ServiceApi:
                 entry.value, entry.version = compute(), version
             value: T = entry.value
             return value
+
+    @cached_property
+    def _masker(self) -> Masker:
+        return self.session.masker
 
     def environment(self, environment_id: int) -> Environment:
         """Return an ``Environment`` that reads through the shared ConfigDB client."""
@@ -338,7 +347,9 @@ class ServiceApi:
             SettingsError: An entry is invalid, or conflicts with another owner's rule. Nothing has changed.
         """
         client = self.get_client().with_author(ChangeAuthor(run=run, author=author))
-        session = replace(self._limit_lock_wait(), author=author, run_id=run, shared_client=client)
+        session = replace(
+            self._limit_lock_wait(), author=author, run_id=run, shared_client=client, shared_masker=self._masker
+        )
         options = ApplyOptions(
             prune=True, reason=reason, ownership=Ownership.TAKE if force else Ownership.REFUSE, check=check
         )
@@ -355,19 +366,22 @@ class ServiceApi:
 
         return name in self._cached(environment_id, "rule set names", read_names)
 
-    def read_rule_sets(self, environment_id: int) -> dict[str, ManagedRules]:
-        """Return the rules of each tool or overrides file, by name. See ``group_by_manager``."""
+    def read_rule_sets(self, environment_id: int, name: str | None = None) -> dict[str, ManagedRules]:
+        """Return the rules of each tool or overrides file, by name. With ``name``, only that entry is complete."""
 
         def read() -> dict[str, ManagedRules]:
             with self.open_view(environment_id) as view:
                 # An offline node keeps the state of its last sync. It delays a set only if it lacks one of the values.
                 inventory = replace(view.inventory, missing_ids=())
-                statuses = replace(view, inventory=inventory).list_overrides(include_removed=True)
                 rule_set = view.storage.read_rules()
-                history = view.storage.iter_changes(rule_set)
-                return group_by_manager(statuses, rule_set, history, inventory.nodes, view.now)
+                known_rules = list_known_rules(rule_set, view.storage.iter_changes(rule_set))
+                targets = {Target(rule.scope, rule.key[0]) for rule in known_rules if rule.manager == name}
+                statuses = replace(view, inventory=inventory).list_overrides(
+                    include_removed=True, targets=targets if name else None
+                )
+                return group_by_manager(statuses, rule_set, known_rules, inventory.nodes, view.now)
 
-        return self._cached(environment_id, "rule sets", read, self.read_version(environment_id))
+        return self._cached(environment_id, ("rule sets", name), read, self.read_version(environment_id))
 
     def load_reader_map(self, environment_id: int) -> ReaderMap | None:
         """Return the tasks that may read each key, or None if no Puppet manifests are available."""

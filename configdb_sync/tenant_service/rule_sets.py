@@ -116,7 +116,8 @@ def _apply(
 
 
 def _read_rule_set(request: Request[Any]) -> ManagedRules:
-    return request.context.documents.read_rule_sets(request.environment).get(request.match.rule_set, ManagedRules())
+    name = request.match.rule_set
+    return request.context.documents.read_rule_sets(request.environment, name).get(name, ManagedRules())
 
 
 def _build_missing_error(request: Request[Any]) -> HTTPError:

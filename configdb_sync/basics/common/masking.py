@@ -136,7 +136,6 @@ class Masker:
             secret_keys=self.secret_keys.union(keys),
             secret_fields=self.secret_fields.union(fields),
             secret_values=self.secret_values.union(values),
-            _scanned_blocks=BlockMemo(),
         )
 
     def with_secrets_in(self, documents: Iterable[Document]) -> Masker:
@@ -157,7 +156,7 @@ class Masker:
                 if latest_blocks.get(key, ABSENT) is not block:
                     latest_blocks[key] = block
                     # A secret key that was learned from another block can reveal more secrets in this one.
-                    memo_key = key, self._secret_keys_by_block.get(key)
+                    memo_key = key, self._secret_keys_by_block.get(key), self.secret_fields
                     scanned_block = self._scanned_blocks.compute(memo_key, partial(self._scan_block, key), block)
                     paths |= scanned_block.paths
                     values |= scanned_block.values

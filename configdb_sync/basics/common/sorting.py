@@ -1,10 +1,12 @@
 """The natural order of names that contain numbers."""
 
 import re
+from functools import lru_cache
 
 _DIGITS = re.compile(r"([0-9]+)")
 
 
+@lru_cache(maxsize=4096)
 def natural_sort_key(name: str) -> tuple[tuple[str | tuple[int, str], ...], str]:
     """Return a sort key that orders numbers by value, so that ``2`` comes before ``10``.
 

@@ -3,7 +3,7 @@
 from collections import defaultdict
 
 from msgspec import UNSET
-from sqlalchemy import Connection, Executable, delete, func, insert, select, update
+from sqlalchemy import Connection, Executable, bindparam, delete, func, insert, select, update
 
 from configdb_sync.configdb.client.model import EnvironmentBody
 from configdb_sync.configdb.server import schema
@@ -32,6 +32,16 @@ _LINKS = schema.environment_components
 _LEVELS = schema.hierarchy_levels
 _COMPONENTS = schema.components
 _DOCUMENTS = schema.documents
+_SELECT_LEVELS = (
+    select(_LEVELS.c.id, _LEVELS.c.name)
+    .where(_LEVELS.c.environment_id == bindparam("environment"))
+    .order_by(_LEVELS.c.position)
+)
+_SELECT_LEVEL_VALUES = (
+    select(_DOCUMENTS.c.level, _DOCUMENTS.c.level_value)
+    .where(_DOCUMENTS.c.environment_id == bindparam("environment"))
+    .distinct()
+)
 
 
 def list_environments(request: ConfigDBRequest) -> ApiResponse:
@@ -188,17 +198,8 @@ def _replace_levels(connection: Connection, environment: EnvironmentBody, level_
 
 def _fetch_levels(connection: Connection, environment_id: int) -> list[LevelResponse]:
     get_environment(connection, environment_id)  # raises if the environment does not exist
-    rows = connection.execute(
-        select(_LEVELS.c.id, _LEVELS.c.name)
-        .where(_LEVELS.c.environment_id == environment_id)
-        .order_by(_LEVELS.c.position)
-    ).all()
-    level_values = connection.execute(
-        select(_DOCUMENTS.c.level, _DOCUMENTS.c.level_value)
-        .where(_DOCUMENTS.c.environment_id == environment_id, _DOCUMENTS.c.level != "")
-        .distinct()
-        .order_by(_DOCUMENTS.c.level_value)
-    ).all()
+    rows = connection.execute(_SELECT_LEVELS, {"environment": environment_id}).all()
+    level_values = sorted(connection.execute(_SELECT_LEVEL_VALUES, {"environment": environment_id}).tuples())
     return [
         LevelResponse(
             id=row.id,

@@ -20,8 +20,8 @@ from configdb_sync.core.overrides.adoption import Adoption
 from configdb_sync.core.overrides.model.history_entries import FAILURE_ACTION
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.model.rules import ALL_NODES, Scope, Target
-from configdb_sync.core.overrides.plan.planner import ChangePlanner, list_edited_levels, list_keys
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Scope, Target, list_keys
+from configdb_sync.core.overrides.plan.planner import ChangePlanner, list_edited_levels
 from configdb_sync.core.overrides.plan.request import ChangeRequest, HoldRequest
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render

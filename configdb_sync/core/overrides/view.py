@@ -18,7 +18,7 @@ from configdb_sync.core.overrides.adoption import Adoption, plan_adoption
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
-from configdb_sync.core.overrides.model.rules import Rule
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Target, list_keys
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, is_for_missing_service, render
 from configdb_sync.core.overrides.report.effects import combine_states, compute_removal_states, compute_state
@@ -117,6 +117,11 @@ class OverrideView:
             synced = frozenset(entry for entry in seen if keys is None or entry.key[0] in keys)
             yield replace(data, ledger=replace(data.ledger, synced=synced), last_synced=data.ledger.synced)
 
+    def select_nodes(self, targets: Iterable[Target]) -> list[Node]:
+        """Return the nodes that are in the scope of one of the targets."""
+        scopes = {target.scope for target in targets}
+        return [node for node in self.inventory.nodes if any(scope.matches(node) for scope in scopes)]
+
     def summarize_holds(self, rule_set: RuleSet) -> HoldSummary:
         """Return the changes that are held on at least one node."""
         nodes = [node for node in self.inventory.nodes if rule_set.holds and node.id not in self.inventory.removed_ids]
@@ -163,7 +168,12 @@ class OverrideView:
         return {node.id: first_nodes.setdefault(find_group(node), node) for node in nodes}
 
     def list_overrides(
-        self, nodes: Sequence[Node] | None = None, *, include_removed: bool = False, adopted: RuleSet | None = None
+        self,
+        nodes: Sequence[Node] | None = None,
+        *,
+        include_removed: bool = False,
+        adopted: RuleSet | None = None,
+        targets: Collection[Target] | None = None,
     ) -> list[OverrideStatus]:
         """Return the status of each rule, followed by the status of each raw override.
 
@@ -172,6 +182,7 @@ class OverrideView:
             include_removed: Also list overrides that have been removed, but whose values are still in use on a node.
                 They come last.
             adopted: The rules with the outside edits, if there are any.
+            targets: If given, list only the overrides of these top-level keys, with their states in these scopes.
         """
         rule_set = adopted or self.storage.read_rules()
         masker = self.storage.load_masker(self.base_masker, rule_set)
@@ -183,7 +194,9 @@ class OverrideView:
         vacant_paths = [(), *self.inventory.vacant_levels] if nodes is None and not adopted else []
         has_edits = any(self.storage.iter_raw_documents(rule_set, self.inventory, vacant_paths))
         # States are computed node by node, to save memory, but are listed override by override.
-        representatives = self.choose_representatives(self.inventory.nodes if nodes is None else nodes, rule_set)
+        targets = [Target(ALL_NODES)] if targets is None else targets
+        keys, selected = list_keys(targets), self.select_nodes(targets) if nodes is None else nodes
+        representatives = self.choose_representatives(selected, rule_set, keys=keys)
         for data in self.read_nodes(node for node_id, node in representatives.items() if node.id == node_id):
             check_rules_exist(rule_set, data.ledger)
             if has_edits := has_edits or (not adopted and any(data.iter_outside_edits(rule_set))):
@@ -199,7 +212,8 @@ class OverrideView:
                 for key, state in compute_removal_states(rendering, self._get_tracked(data.node).listed_keys).items():
                     removed_states[key][data.node.id] = state
         if has_edits:
-            return self.list_overrides(nodes, include_removed=include_removed, adopted=self.adopt(rule_set).rule_set)
+            adopted = self.adopt(rule_set).rule_set
+            return self.list_overrides(nodes, include_removed=include_removed, adopted=adopted, targets=targets)
 
         rules = sorted((shown for rule in rule_set.rules for shown in rule.shown), key=lambda rule: rule.scope.is_level)
         if nodes is not None:
@@ -213,6 +227,7 @@ class OverrideView:
         statuses += (
             OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())
         )
+        statuses = [status for status in statuses if keys is None or status.key[0] in keys]
         return [replace(status, nodes=share_by_group(representatives, status.nodes)) for status in statuses]
 
     def adopt(self, rule_set: RuleSet, paths: Iterable[LevelPath] | None = None) -> Adoption:

@@ -82,6 +82,12 @@ class Target(NamedTuple):
     data_source: str | None = None
 
 
+def list_keys(targets: Iterable[Target]) -> set[str] | None:
+    """Return the top-level keys of targets, or None for all keys."""
+    keys = [target.key for target in targets]
+    return None if None in keys else {key for key in keys if key is not None}
+
+
 @dataclass(frozen=True)
 class Provenance:
     """Who set a rule, when, why and for how long. It excludes the value, so it is safe in plans and reports."""

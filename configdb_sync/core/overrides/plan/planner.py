@@ -15,7 +15,7 @@ from configdb_sync.core.overrides.adoption import Adoption
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError, RuleSet
-from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope, Target, iter_rule_leaves
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Scope, Target, iter_rule_leaves, list_keys
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor
 from configdb_sync.core.overrides.plan.preview import (
     ValueChanges,
@@ -121,11 +121,6 @@ class ChangePlanner(OverrideView):
     def read_targets(self, targets: Collection[Target]) -> list[NodeData]:
         """Return the stored data that is needed to render targets."""
         return list(self.read_nodes(self.select_nodes(targets), list_keys(targets)))
-
-    def select_nodes(self, targets: Iterable[Target]) -> list[Node]:
-        """Return the nodes that are in the scope of one of the targets."""
-        scopes = {target.scope for target in targets}
-        return [node for node in self.inventory.nodes if any(scope.matches(node) for scope in scopes)]
 
     def build_hold_editor(self, rule_set: RuleSet, node_data: Sequence[NodeData]) -> HoldEditor:
         """Return an editor for the holds in ``rule_set``."""
@@ -334,12 +329,6 @@ def _extend_to_groups(result: ChangeResult, groups: Mapping[str, Node]) -> Chang
     statuses = tuple(replace(status, nodes=share_by_group(groups, status.nodes)) for status in result.statuses)
     warnings = {warning: list(share_by_group(groups, dict.fromkeys(ids))) for warning, ids in result.warnings.items()}
     return replace(result, statuses=statuses, warnings=warnings)
-
-
-def list_keys(targets: Iterable[Target]) -> set[str] | None:
-    """Return the top-level keys of targets, or None for all keys."""
-    keys = [target.key for target in targets]
-    return None if None in keys else {key for key in keys if key is not None}
 
 
 def list_edited_levels(node_data: Iterable[NodeData], rule_set: RuleSet) -> set[LevelPath]:

@@ -63,17 +63,23 @@ class ManagedRules:
         return self.state is RuleState.SYNCED and State.SYNCED not in node_states.union(self.removals)
 
 
+def list_known_rules(rule_set: RuleSet, changes: Iterable[Change]) -> list[Rule | ArchivedRule]:
+    """Return the leaves of all current and former rules. ``changes`` is the whole history."""
+    changed_rules = (rule for change in changes for rule in change.split(lambda rule: rule.leaves).changed_rules)
+    return [*rule_set.leaves, *rule_set.held_rules, *changed_rules]
+
+
 def group_by_manager(
     statuses: Sequence[OverrideStatus],
     rule_set: RuleSet,
-    changes: Iterable[Change],
+    known_rules: Iterable[Rule | ArchivedRule],
     nodes: Sequence[Node],
     now: datetime,
 ) -> dict[str, ManagedRules]:
     """Return the current and former managers' rules by manager name, sorted by name.
 
-    ``statuses`` must list all overrides on ``nodes``, including the removed ones. ``changes`` is the whole history,
-    which shows who managed a removed rule. A manager that has removed all of its rules has no statuses.
+    ``statuses`` must list all overrides on ``nodes``, including the removed ones. ``known_rules`` shows who managed a
+    removed rule. A manager that has removed all of its rules has no statuses.
     """
     statuses_by_name: dict[str, list[OverrideStatus]] = defaultdict(list)
     for status in statuses:
@@ -81,8 +87,6 @@ def group_by_manager(
             statuses_by_name[status.override.manager].append(status)
 
     active_rules = {(rule.manager, rule.scope, rule.key) for rule in rule_set.leaves if not rule.is_expired(now)}
-    known_rules: list[Rule | ArchivedRule] = [*rule_set.leaves, *rule_set.held_rules]
-    known_rules += (rule for change in changes for rule in change.split(lambda rule: rule.leaves).changed_rules)
     removed_scopes: dict[str, dict[KeyPath, set[Scope]]] = defaultdict(lambda: defaultdict(set))
     for rule in known_rules:
         if rule.manager is not None and (rule.manager, rule.scope, rule.key) not in active_rules:
