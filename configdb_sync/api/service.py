@@ -381,7 +381,7 @@ class ServiceApi:
                 )
                 return group_by_manager(statuses, rule_set, known_rules, inventory.nodes, view.now)
 
-        return self._cached(environment_id, ("rule sets", name), read, self.read_version(environment_id))
+        return self._cached(environment_id, "rule sets", read, (self.read_version(environment_id), name))
 
     def load_reader_map(self, environment_id: int) -> ReaderMap | None:
         """Return the tasks that may read each key, or None if no Puppet manifests are available."""
