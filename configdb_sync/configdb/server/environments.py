@@ -199,7 +199,7 @@ def _replace_levels(connection: Connection, environment: EnvironmentBody, level_
 def _fetch_levels(connection: Connection, environment_id: int) -> list[LevelResponse]:
     get_environment(connection, environment_id)  # raises if the environment does not exist
     rows = connection.execute(_SELECT_LEVELS, {"environment": environment_id}).all()
-    level_values = sorted(connection.execute(_SELECT_LEVEL_VALUES, {"environment": environment_id}).tuples())
+    level_values = sorted(connection.execute(_SELECT_LEVEL_VALUES, {"environment": environment_id}))
     return [
         LevelResponse(
             id=row.id,
