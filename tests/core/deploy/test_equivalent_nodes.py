@@ -115,11 +115,13 @@ def test_sync_renews_the_digests(cloud: Cloud) -> None:
 
 def test_node_whose_digests_do_not_cover_its_rules_is_read(cloud: Cloud) -> None:
     with closing(cloud.env.session.open_database()) as database:
-        TrackedNodeStore(database, cloud.environment_id).update(
+        store = TrackedNodeStore(database, cloud.environment_id)
+        store.update(
+            store.load(),
             lambda bodies: {
                 node_id: encode_node(structs.replace(node, inputs=frozenset()))
                 for node_id, node in decode_nodes(bodies).items()
-            }
+            },
         )
     cloud.env.overrides.set("nova.port", 7, all_nodes=True)
     assert assert_same_as_reading_all(cloud) == {"1", "2"}

@@ -171,6 +171,7 @@ def test_watch_does_not_hide_that_the_state_was_lost(fuel: FuelCloud) -> None:
     fuel.env.overrides.set("debug", False, node="2")
     fuel.cloud.sync()
     with closing(fuel.env.session.open_database()) as database:
-        TrackedNodeStore(database, fuel.cloud.environment_id).update(dict.fromkeys)
+        store = TrackedNodeStore(database, fuel.cloud.environment_id)
+        store.update(store.load(), dict.fromkeys)
     fuel.cloud.cli("watch")
     assert fuel.list_remaining() == ["2"]

@@ -13,7 +13,7 @@ def test_rows_are_updated_per_environment_and_the_stamp_follows(store_database: 
     store, other_store = TrackedNodeStore(store_database, 5), TrackedNodeStore(store_database, 6)
     row = TrackedRow(b"a", DeploymentCounts(synced=2, waiting=1))
     for target in (store, other_store):
-        target.update(lambda _: dict.fromkeys("123", row))
+        target.update(list("123"), lambda _: dict.fromkeys("123", row))
     stamp = store.read_stamp()
     store.update(["1"], lambda _: {"1": row})
     assert store.read_stamp() == stamp
