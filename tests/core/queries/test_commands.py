@@ -332,12 +332,10 @@ def test_override_for_all_nodes_is_returned_by_a_lookup_on_each_node(synced_cli:
 
 
 @pytest.mark.slow
-def test_equal_documents_are_fetched_once(synced_cli: CommandLine) -> None:
-    """Many nodes have the same documents, so a search need not download each node's."""
+def test_search_fetches_the_documents_in_batches(synced_cli: CommandLine) -> None:
     synced_cli.requests.clear()
-    assert synced_cli("find", "uid", "--parallel", 1).code == ExitCode.OK
-    endpoints = [request.path.rpartition("/")[2] for request in synced_cli.requests if "/nodes/" in request.path]
-    assert endpoints.count("etags") == 3 + 1  # The masker reads the values of one node, which overrides may hide.
-    # Three different astute documents, two different globals, and one ldap.
-    assert endpoints.count("values?effective") == 3 + 2 + 1
-    assert endpoints.count("values") == 3  # That node's three documents.
+    assert synced_cli("find", "uid").code == ExitCode.OK
+    requests = synced_cli.requests
+    # The masker also reads the values of one node, which overrides may hide.
+    assert sum("/documents" in request.path for request in requests) == 1 + 1
+    assert not [request.path for request in requests if "/nodes/" in request.path and "/values" in request.path]
