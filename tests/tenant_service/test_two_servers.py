@@ -31,7 +31,7 @@ from tests.support.waiting import wait_until
 
 SECTION = proxies.DOCUMENT.read_text(encoding="utf-8").partition("## Run two servers behind a load balancer")[2]
 BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", SECTION, re.DOTALL))
-SHARED_FILES = re.findall(r"`(\S+)`", SECTION.partition("copy the files")[2].partition(" from")[0])
+SHARED_FILES = re.findall(r"`(\S+)`", " ".join(re.findall(r"^\| (.*?) \|", SECTION, re.MULTILINE)))
 BALANCER, ONE, TWO = "10.20.0.10", "10.20.0.11", "10.20.0.12"
 CONFIGDB, ADMIN, PUBLIC = 8082, 8083, 8084
 OVERRIDES = "/environments/1/resources/globals/overrides"
