@@ -376,7 +376,7 @@ class ServiceApi:
                 rule_set = view.storage.read_rules()
                 known_rules = list_known_rules(rule_set, view.storage.iter_changes(rule_set))
                 targets = {Target(rule.scope, rule.key[0]) for rule in known_rules if rule.manager == name}
-                statuses = replace(view, inventory=inventory).list_overrides(
+                statuses = replace(view, inventory=inventory, base_masker=self._masker).list_overrides(
                     include_removed=True, targets=targets if name else None
                 )
                 return group_by_manager(statuses, rule_set, known_rules, inventory.nodes, view.now)

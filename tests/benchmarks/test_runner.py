@@ -97,4 +97,4 @@ def test_summary_has_at_most_twelve_rows_and_all_are_on_the_performance_page() -
 @pytest.mark.needs("browser", "keystone", "mcollective", "postgresql", "tuning-box")
 @pytest.mark.parametrize("name", list_benchmarks())
 def test_benchmark_completes(name: str) -> None:
-    assert run_benchmark(name, full=False)
+    assert run_benchmark(name, options=())

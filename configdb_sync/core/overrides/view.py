@@ -185,7 +185,9 @@ class OverrideView:
             targets: If given, list only the overrides of these top-level keys, with their states in these scopes.
         """
         rule_set = adopted or self.storage.read_rules()
-        masker = self.storage.load_masker(self.base_masker, rule_set)
+        # A value may repeat a secret of a role that the targets do not include.
+        samples = {node.roles: node.levels for node in self.inventory.nodes} if targets is not None else {}
+        masker = self.storage.load_masker(self.base_masker, rule_set, samples.values())
         node_states: dict[Rule, dict[str, NodeState]] = defaultdict(dict)
         removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
         inapplicable_rules: set[Rule] = set()
