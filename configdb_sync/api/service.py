@@ -26,6 +26,7 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import VALUES, ChangeAuthor, DocumentAddress, OverrideSummary
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Selection
+from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, Target
 from configdb_sync.core.overrides.model.tenant_secrets import SecretScan, TenantSecrets, read_plugin_blocks
@@ -295,11 +296,20 @@ class ServiceApi:
         """
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         masker = self.load_masker(address.env, address.levels).with_secrets_in([effective, self.session.settings.login])
-        scan = partial(self._scan_for_secrets, address.env)
-        secret_values, tenant_secrets = self._cached(address.env, "secrets", scan, [self.read_revisions(address.env)])
+        secret_values, tenant_secrets = self._load_secrets(address.env)
         masker = tenant_secrets.extend_masker(masker.with_secrets(values=secret_values), address.data_source, effective)
         masked_document: Document = erase_digests(masker.mask((), effective))
         return masked_document
+
+    def _load_secrets(self, environment_id: int) -> tuple[frozenset[str], TenantSecrets]:
+        scan = partial(self._scan_for_secrets, environment_id)
+        return self._cached(environment_id, "secrets", scan, [self.read_revisions(environment_id)])
+
+    def _share_secrets[ViewT: OverrideView](self, view: ViewT) -> ViewT:
+        """Return a view that reuses the secrets which this service has found."""
+        return replace(
+            view, base_masker=self._masker, load_secrets=lambda: self._load_secrets(view.storage.environment_id)[0]
+        )
 
     def _scan_for_secrets(self, environment_id: int) -> tuple[frozenset[str], TenantSecrets]:
         """Return the secrets at all levels of an environment."""
@@ -347,14 +357,14 @@ class ServiceApi:
             SettingsError: An entry is invalid, or conflicts with another owner's rule. Nothing has changed.
         """
         client = self.get_client().with_author(ChangeAuthor(run=run, author=author))
-        session = replace(
-            self._limit_lock_wait(), author=author, run_id=run, shared_client=client, shared_masker=self._masker
-        )
+        session = replace(self._limit_lock_wait(), author=author, run_id=run, shared_client=client)
         options = ApplyOptions(
             prune=True, reason=reason, ownership=Ownership.TAKE if force else Ownership.REFUSE, check=check
         )
 
-        change = partial(apply_overrides_file, file=file, options=options)
+        def change(editor: OverrideEditor) -> ApplyResult:
+            return apply_overrides_file(self._share_secrets(editor), file, options)
+
         return change_overrides(session, environment_id, None, change, dry_run=dry_run, check_unchanged=False)
 
     def has_rule_set(self, environment_id: int, name: str) -> bool:
@@ -376,7 +386,7 @@ class ServiceApi:
                 rule_set = view.storage.read_rules()
                 known_rules = list_known_rules(rule_set, view.storage.iter_changes(rule_set))
                 targets = {Target(rule.scope, rule.key[0]) for rule in known_rules if rule.manager == name}
-                statuses = replace(view, inventory=inventory, base_masker=self._masker).list_overrides(
+                statuses = replace(self._share_secrets(view), inventory=inventory).list_overrides(
                     include_removed=True, targets=targets if name else None
                 )
                 return group_by_manager(statuses, rule_set, known_rules, inventory.nodes, view.now)

@@ -82,7 +82,6 @@ class Session:
         load_settings: A function that loads the settings for another environment.
         shared_client: A ConfigDB client to use instead of opening a new connection. The session does not close it.
         status_caches: What storing the status has computed, by database URL. Copies of the session share it.
-        shared_masker: The base masker of a service, which remembers the blocks that it has scanned.
         shared_inventory: The inventory to use for its environment instead of reading it again. Only for queries.
         get_shared_database: Returns the state database that a service keeps open, to use instead of new connections.
         show_secrets: Disable masking. Set this only for read-only queries such as lookups, whose results are never
@@ -100,7 +99,6 @@ class Session:
     environment_id: int | None = None
     load_settings: Callable[..., Settings] | None = field(default=None, repr=False)
     shared_client: ConfigDBClient | None = field(default=None, repr=False)
-    shared_masker: Masker | None = field(default=None, repr=False)
     shared_inventory: Inventory | None = field(default=None, repr=False)
     get_shared_database: Callable[[], Database] | None = field(default=None, repr=False)
     show_secrets: bool = False
@@ -158,7 +156,7 @@ class Session:
 
         ``OverrideStorage.load_masker`` extends it with the secrets of a specific environment.
         """
-        return self.shared_masker or Masker(self._mask_key, show_secrets=self.show_secrets)
+        return Masker(self._mask_key, show_secrets=self.show_secrets)
 
     @property
     def service_id(self) -> str:

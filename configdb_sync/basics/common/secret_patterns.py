@@ -97,9 +97,9 @@ _SECRET_FORMATS = re.compile(
 
 _MIN_TOKEN_LENGTH = 20
 _GENERATED_WORD = re.compile(r"(?=[^.\s]{8,200}$)(?:.*?\d[A-Za-z]++\d|(?=.*[A-Z]).*\d)")
-_COMMON_VALUE = re.compile(
-    r"[a-z_-]{0,10}|mcollective|.{0,5}|[\d.:]{0,15}|/[\w.-]++/[\w./-]++|\w++://.*+|%\{.*+", re.DOTALL
-)
+_PLAIN_VALUE = re.compile(r"[a-z_-]{0,10}|.{0,5}|[\d.:]{0,15}", re.DOTALL)
+"""Matches the common values whose parts are all common too."""
+_COMMON_VALUE = re.compile(rf"{_PLAIN_VALUE.pattern}|mcollective|/[\w.-]++/[\w./-]++|\w++://.*+|%\{{.*+", re.DOTALL)
 """Matches common values: words such as ``admin``, numbers, addresses, paths, URLs and Hiera expressions."""
 
 
@@ -137,6 +137,13 @@ def is_distinctive(secret: str) -> bool:
     masked with the same placeholder, anyone who knows the user name could deduce the password.
     """
     return _COMMON_VALUE.fullmatch(secret) is None
+
+
+def may_repeat_secret(value: Json) -> bool:
+    """Return whether a string or a key in a value may contain a secret that ``is_distinctive``."""
+    if isinstance(value, dict | list):
+        return any(map(may_repeat_secret, [*value, *value.values()] if isinstance(value, dict) else value))
+    return isinstance(value, str) and _PLAIN_VALUE.fullmatch(value) is None
 
 
 def find_labeled_secrets(container: dict[str, Json] | list[Json]) -> set[str]:

@@ -9,6 +9,7 @@ from functools import cached_property, lru_cache
 from configdb_sync.basics.common.jsonvalues import ABSENT
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.secret_patterns import may_repeat_secret
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import LayerBuilder
@@ -51,6 +52,7 @@ class OverrideView:
         load_edited_keys: Returns the keys on a node whose base values come from a manual edit.
         load_versions, load_written_values: See ``DeployedOverrides``.
         is_tracker_current: Returns whether the tracking data is up to date at the given time. See ``count_validity``.
+        load_secrets: Returns the secrets of all nodes, if a service keeps them.
         inspection: What the nodes have reported about the service options that a change sets.
     """
 
@@ -63,6 +65,7 @@ class OverrideView:
     is_tracker_current: Callable[[datetime], bool] = lambda _now: False
     load_versions: Callable[[], Mapping[int, bytes]] = dict
     load_written_values: Callable[[str], Documents] = lambda _node_id: {}
+    load_secrets: Callable[[], Iterable[str]] | None = None
     inspection: OptionInspection = field(default_factory=dict)
 
     @cached_property
@@ -104,6 +107,15 @@ class OverrideView:
         is_node = any(node.levels == levels for node in self.inventory.nodes)
         sample_paths = [] if is_node else [node.levels for node in self.inventory.stored_nodes[:1]]
         return self.storage.load_masker(self.base_masker, rule_set, [levels, *sample_paths])
+
+    def add_all_secrets(self, masker: Masker, rules: Iterable[Rule]) -> Masker:
+        """Return a masker for the values of rules, which may repeat a secret of a node that was not read."""
+        if not any(may_repeat_secret(rule.value) for rule in rules):
+            return masker
+        if self.load_secrets is not None:
+            return masker.with_secrets(values=self.load_secrets())
+        documents = self.storage.iter_documents(node.levels for node in self.inventory.nodes)
+        return masker.with_secrets_in(document for *_, document in documents)
 
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
@@ -185,9 +197,7 @@ class OverrideView:
             targets: If given, list only the overrides of these top-level keys, with their states in these scopes.
         """
         rule_set = adopted or self.storage.read_rules()
-        # A value may repeat a secret of a role that the targets do not include.
-        samples = {node.roles: node.levels for node in self.inventory.nodes} if targets is not None else {}
-        masker = self.storage.load_masker(self.base_masker, rule_set, samples.values())
+        masker = self.storage.load_masker(self.base_masker, rule_set)
         node_states: dict[Rule, dict[str, NodeState]] = defaultdict(dict)
         removed_states: dict[KeyPath, dict[str, NodeState]] = defaultdict(dict)
         inapplicable_rules: set[Rule] = set()
@@ -225,6 +235,9 @@ class OverrideView:
                 rule for rule in rules if not unrelated.issuperset(rule.leaves) and any(map(rule.scope.matches, nodes))
             ]
 
+        rules = [rule for rule in rules if keys is None or rule.key[0] in keys]
+        if nodes is None and len({node.id for node in representatives.values()}) < len(self.inventory.nodes):
+            masker = self.add_all_secrets(masker, rules)
         statuses = [self._build_status(rule, node_states, masker) for rule in rules]
         statuses += (
             OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())

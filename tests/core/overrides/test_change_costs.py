@@ -74,6 +74,19 @@ def test_repeated_change_renders_the_nodes_after_an_exception_has_expired(uneven
     assert {uneven_cloud.read_effective(node_id)["workers"] for node_id in range(8, 13)} == {6}
 
 
+@pytest.mark.parametrize("template", ["{}", "/srv/keys/{}", "[a, {}]"])
+def test_copy_of_one_nodes_secret_is_masked_whichever_nodes_are_read(empty_cloud, template):
+    for node_id in range(1, 5):
+        empty_cloud.add_node(node_id, ipmi={"password": f"Zq8xNode{node_id}Only77pw"})
+    empty_cloud.sync()
+    change = ("override", "set", f"ipmi.note={template.format('Zq8xNode3Only77pw')}", "--all", "--new-key")
+    results = [empty_cloud.cli(*change), empty_cloud.cli(*change)]
+    empty_cloud.sync()
+    results += [empty_cloud.cli(*change), empty_cloud.cli("override", "list", "-f", "json")]
+    assert [(result.code, "<masked" in result.out) for result in results] == [(0, True)] * 4
+    assert "Only77pw" not in str(results)
+
+
 def test_change_for_one_node_reads_no_other(uneven_cloud, read_ids):
     uneven_cloud.env.overrides.set("workers", 5, node=9)
     assert read_ids == ["9"]

@@ -129,9 +129,13 @@ def test_states_of_one_key_equal_those_of_all_keys(cloud: Cloud) -> None:
             assert api.list_key_states(ENVIRONMENT_ID, [key]) == [item for item in states if item.key[0] == key] != []
 
 
-def test_rule_set_of_one_node_masks_a_secret_of_another_role(cloud: Cloud, api: AdminEndpoint) -> None:
-    cloud.rewrite(1, heat={"db_password": "Zx81kQp02mWv7Rt4"})
+def test_rule_set_of_one_node_masks_a_secret_of_another(cloud: Cloud, api: AdminEndpoint) -> None:
+    cloud.add_node(3, ipmi={"password": "Zx81kQp02mWv7Rt4"})
+    cloud.add_node(4)
+    body = {"overrides": [{"key": "motto", "value": "Zx81kQp02mWv7Rt4", "node": 2, "new_key": True}]}
+    assert api("PUT", f"{ENVIRONMENT}/rules/motto", body).status == 200
     cloud.sync()
-    entries = [{"key": "motto", "value": "Zx81kQp02mWv7Rt4", "node": 2, "new_key": True}]
-    assert api("PUT", f"{ENVIRONMENT}/rules/motto", {"overrides": entries}).status == 200
-    assert api.get(f"{ENVIRONMENT}/rules/motto").json["overrides"][0]["value"].startswith("<masked")
+    for reply in (api.get(f"{ENVIRONMENT}/rules/motto"), api("PUT", f"{ENVIRONMENT}/rules/motto", body)):
+        assert reply.status == 200
+        assert "<masked" in str(reply.json)
+        assert "Zx81kQp02mWv7Rt4" not in str(reply.json)

@@ -8,7 +8,9 @@ from itertools import chain
 from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
+from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.secret_patterns import may_repeat_secret
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.adoption import Adoption
@@ -204,7 +206,10 @@ class ChangePlanner(OverrideView):
         if len(groups) > len(selected):
             if is_changed or preview.value_changes:
                 return self._plan(request, adoption, is_damaged=is_damaged, may_repeat=False)
-            preview, nodes = _extend_to_groups(preview, groups), self.select_nodes(targets)
+            preview, nodes = (
+                _extend_to_groups(preview, groups, self.add_all_secrets(preview.masker, reported)),
+                self.select_nodes(targets),
+            )
         if is_changed:
             change = add_key_changes(change, preview.masker, nodes, preview.value_changes)
             rule_set = replace(rule_set, history=(*rule_set.history[:-1], change))
@@ -258,6 +263,9 @@ class ChangePlanner(OverrideView):
             masker = self.load_masker(rule_set, next((data.node.levels for data in node_data), ()))
         else:
             masker = self.storage.load_masker(self.base_masker, rule_set)
+        if request.shows_values and any(may_repeat_secret(rule.value) for rule in rules):
+            # The first node's change may show a secret of the last node.
+            masker = masker.with_secrets_in(document for data in node_data for document in data.values.values())
         value_changes = ValueChanges(masker.with_secrets_in(edit.after for edit in request.values))
         leaves = set(iter_rule_leaves(rules))
         states: dict[Rule, dict[str, NodeState]] = defaultdict(dict)
@@ -324,11 +332,15 @@ def _list_targets(request: ChangeRequest, edited_rules: Iterable[Rule]) -> set[T
     return targets
 
 
-def _extend_to_groups(result: ChangeResult, groups: Mapping[str, Node]) -> ChangeResult:
+def _extend_to_groups(result: ChangeResult, groups: Mapping[str, Node], masker: Masker) -> ChangeResult:
     """Return a result with each node's states and warnings, given those of the node that represents its group."""
-    statuses = tuple(replace(status, nodes=share_by_group(groups, status.nodes)) for status in result.statuses)
+    statuses = tuple(
+        replace(status, value=masker.mask(rule.key, rule.target), nodes=share_by_group(groups, status.nodes))
+        for status in result.statuses
+        if isinstance(rule := status.override, Rule)
+    )
     warnings = {warning: list(share_by_group(groups, dict.fromkeys(ids))) for warning, ids in result.warnings.items()}
-    return replace(result, statuses=statuses, warnings=warnings)
+    return replace(result, statuses=statuses, warnings=warnings, masker=masker)
 
 
 def list_edited_levels(node_data: Iterable[NodeData], rule_set: RuleSet) -> set[LevelPath]:
