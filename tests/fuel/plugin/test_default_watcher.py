@@ -104,7 +104,8 @@ def test_new_installation_reports_drift_and_expiry_until_it_is_removed(jail, mac
         assert [yaml.safe_load(path.read_text())["use_syslog"] for path in paths] == [False, True]
         assert "ACTIVE" in run(machine, "configdb-sync status")
 
-    run(machine, f"systemctl disable --now {TIMER}")
+    # The timer may have started a check while Nailgun was stopping, and `apply` would report that failure instead.
+    run(machine, f"systemctl disable --now {TIMER} && systemctl stop {SERVICE} && systemctl reset-failed")
     run(machine, UPGRADE)
     assert "watch: off" in run(machine, "configdb-sync admin services apply")
     assert read_timer(machine) == OFF
