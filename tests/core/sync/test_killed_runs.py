@@ -145,6 +145,8 @@ def test_active_run_blocks_others_and_appears_in_history(cli: CommandLine, tmp_p
     nodes_dir = create_node_trees(tmp_path / "trees", "1", "2")
     arguments = ("sync", "--env", 5, "--from", nodes_dir)
     with start_paused_run(cli.state, nodes_dir, "after-upload") as process:
+        # This comes first, because the paused run's lease expires in real time.
+        assert cli("history", "list", "--format", "json").json["entries"][0]["outcome"] == "RUNNING"
         with pytest.MonkeyPatch.context() as patch:
             sleeps = skip_sleeps(patch)
             result = cli(*arguments, "--wait", 1)
@@ -154,7 +156,6 @@ def test_active_run_blocks_others_and_appears_in_history(cli: CommandLine, tmp_p
             sleeps.clear()
             assert cli(*arguments, "--wait", 600, "--time-limit", 120).code == ExitCode.BUSY
             assert 100 < sum(sleeps) < 120
-        assert cli("history", "list", "--format", "json").json["entries"][0]["outcome"] == "RUNNING"
         assert cli("plan", "--env", 5, "--from", nodes_dir).code == ExitCode.OK
         process.send_signal(signal.SIGCONT)
         assert cli(*arguments, "--wait", 100).code == ExitCode.OK
