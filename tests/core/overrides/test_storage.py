@@ -151,7 +151,5 @@ def test_new_rule_reads_and_writes_each_document_as_rarely_as_possible(
 
     monkeypatch.setattr(InProcessTransport, "send", send_and_record)
     cloud.env.overrides.set("workers", 4, node=2)
-    # The masker and the plan read the documents. The ledger is then written, the block is written, and the ledger is
-    # checked.
-    assert requests[requests.index("PUT") - 2 :] == ["GET", "GET", "PUT", "PUT", "GET"]
-    assert requests.count("GET") == 4
+    # The documents are read in batches. The ledger is written, the block is written, and the ledger is checked.
+    assert requests == ["PUT", "PUT", "GET"]
