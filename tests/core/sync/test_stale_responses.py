@@ -10,7 +10,7 @@ import pytest
 import requests
 from werkzeug.wrappers import Request, Response
 
-from configdb_sync.configdb.client.client import ConfigDBClient
+from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.server.app import create_app
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
@@ -179,14 +179,14 @@ def test_next_sync_repairs_what_a_stale_override_document_hid(cloud: Cloud, monk
     cloud.env.config.override({"workers": 4}, node=1)
     cloud.sync()
     cloud.env.config.override({"workers": 5}, node=1)
-    get_overrides = ConfigDBClient.get_overrides
+    read = DocumentReader.read
 
-    def get_stale_overrides(client: ConfigDBClient, *address: Any) -> dict[str, Any]:
-        overrides = get_overrides(client, *address)
-        return {"workers": 4} if overrides == {"workers": 5} else overrides
+    def read_stale(*arguments):
+        tagged = read(*arguments)
+        return tagged._replace(document={"workers": 4}) if tagged.document == {"workers": 5} else tagged
 
     with monkeypatch.context() as patch:
-        patch.setattr(ConfigDBClient, "get_overrides", get_stale_overrides)
+        patch.setattr(DocumentReader, "read", read_stale)
         cloud.env.sync()
     assert cloud.read(1)["workers"] == 4
     cloud.sync()
