@@ -21,9 +21,9 @@ from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.common.staging import create_staging_directory
 from configdb_sync.basics.common.wording import format_names
+from configdb_sync.configdb.client.batch_reader import BatchReader
 from configdb_sync.configdb.client.changes import get_stored_format, read_document, require_environment
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, Component, DocumentAddress, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, SettingsError
 from configdb_sync.infrastructure.store.encryption import ColumnCipher
@@ -126,7 +126,7 @@ class EnvironmentExport:
 
     def iter_documents(self) -> Iterator[DumpEntry]:
         """Yield the non-empty documents, level by level."""
-        reader = DocumentReader(self._client, self._environment.id)
+        reader = BatchReader(self._client, self._environment.id)
         for levels in reader.prefetch(self._level_paths, tuple):
             for name, definition in sorted(self._definitions.items()):
                 values, overrides = reader.read_level(levels, definition.id)

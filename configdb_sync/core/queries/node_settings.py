@@ -7,8 +7,8 @@ from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, HIERARCHY_KEY
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.layers import LayerBuilder, NodeSettings
+from configdb_sync.configdb.client.batch_reader import BatchReader
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.model import VALUES, StoredEnvironment
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.errors import DocumentError, NodeError
@@ -28,7 +28,7 @@ def read_node_settings(
     """
     definitions = client.get_definitions(environment)
     bookkeeping = definitions.pop(BOOKKEEPING_DATA_SOURCE, None)
-    reader = DocumentReader(client, environment.id)
+    reader = BatchReader(client, environment.id)
 
     def read_node(node: Node) -> NodeSettings | NodeError:
         documents = {name: reader.read_effective(node.levels, item.id) for name, item in definitions.items()}

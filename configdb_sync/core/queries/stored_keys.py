@@ -6,8 +6,8 @@ from dataclasses import dataclass, field, replace
 from configdb_sync.basics.common.jsonvalues import Json, dumps_canonical
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.configdb.client.batch_reader import BatchReader
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES
 from configdb_sync.core.queries.search import Search
 lazy from configdb_sync.core.sync.cleanup.stored_data import Place, StoredData
@@ -35,7 +35,7 @@ def find_stored_keys(
 
     The entries for each key are ordered from the environment level down. Raises ``ConfigDBError``.
     """
-    reader = DocumentReader(client, environment_id)
+    reader = BatchReader(client, environment_id)
     return _group_equal_values_by_depth(
         StoredKey(source, path, kind, value, (levels,))
         for levels in reader.prefetch(level_paths, tuple)

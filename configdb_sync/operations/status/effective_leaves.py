@@ -11,8 +11,8 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsen
 from configdb_sync.basics.common.masking import Path
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.configdb.client import level_merge
+from configdb_sync.configdb.client.batch_reader import BatchReader
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.core.inventory.keys import KeyIndex
 from configdb_sync.core.overrides.model.rules import Rule
 
@@ -57,7 +57,7 @@ def read_levels(
 
     Raises ``ConfigDBError`` if a request fails.
     """
-    reader = DocumentReader(client, environment_id)
+    reader = BatchReader(client, environment_id)
     reader.fetch([levels])
     paths = level_merge.list_merged_levels(levels)
     stored_levels = [StoredLevel(format_level_path(path), *reader.read_level(path, definition_id)) for path in paths]

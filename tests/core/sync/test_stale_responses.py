@@ -10,7 +10,7 @@ import pytest
 import requests
 from werkzeug.wrappers import Request, Response
 
-from configdb_sync.configdb.client.document_reader import DocumentReader
+from configdb_sync.configdb.client.batch_reader import BatchReader
 from configdb_sync.configdb.server.app import create_app
 from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
@@ -179,14 +179,14 @@ def test_next_sync_repairs_what_a_stale_override_document_hid(cloud: Cloud, monk
     cloud.env.config.override({"workers": 4}, node=1)
     cloud.sync()
     cloud.env.config.override({"workers": 5}, node=1)
-    read = DocumentReader.read
+    read = BatchReader.read
 
     def read_stale(*arguments):
         tagged = read(*arguments)
         return tagged._replace(document={"workers": 4}) if tagged.document == {"workers": 5} else tagged
 
     with monkeypatch.context() as patch:
-        patch.setattr(DocumentReader, "read", read_stale)
+        patch.setattr(BatchReader, "read", read_stale)
         cloud.env.sync()
     assert cloud.read(1)["workers"] == 4
     cloud.sync()

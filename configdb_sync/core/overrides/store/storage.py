@@ -37,8 +37,8 @@ from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
 from configdb_sync.configdb.client import changes
+from configdb_sync.configdb.client.batch_reader import BatchReader
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.edits import replace_blocks
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress, TaggedDocument
 from configdb_sync.core.inventory.keys import get_value
@@ -199,7 +199,7 @@ class OverrideStorage:
 
     def iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[tuple[LevelPath, str, str, Document]]:
         """Yield ``(level, data source, kind, document)`` for the values and overrides at these levels and above."""
-        reader = DocumentReader(self.client, self.environment_id)
+        reader = BatchReader(self.client, self.environment_id)
         paths = dict.fromkeys(path[:depth] for path in level_paths for depth in range(len(path) + 1))
         for levels in reader.prefetch(paths, tuple):
             for name in self.data_sources:
@@ -285,11 +285,11 @@ class OverrideStorage:
             for kind in (VALUES, OVERRIDES):
                 changes.read_document(self.client, self._build_address(levels, BOOKKEEPING_DATA_SOURCE), kind)
 
-    def read_ledger(self, levels: LevelPath, reader: DocumentReader | None = None) -> Ledger:
+    def read_ledger(self, levels: LevelPath, reader: BatchReader | None = None) -> Ledger:
         """Return the ledger (the record of rendered and synced overrides) of the node at ``levels``."""
         if BOOKKEEPING_DATA_SOURCE not in self.definitions or not levels:
             return Ledger()
-        reader = reader or DocumentReader(self.client, self.environment_id)
+        reader = reader or BatchReader(self.client, self.environment_id)
         return conversion.parse_ledger(
             reader.read(levels, self.definitions[BOOKKEEPING_DATA_SOURCE], OVERRIDES).document
         )
@@ -430,7 +430,7 @@ class OverrideStorage:
 
         Nodes without stored base values are skipped.
         """
-        reader = DocumentReader(self.client, self.environment_id)
+        reader = BatchReader(self.client, self.environment_id)
 
         def read_level(levels: LevelPath) -> dict[str, tuple[Document, TaggedDocument]]:
             return {
@@ -516,7 +516,7 @@ class OverrideStorage:
             paths_by_level = {
                 key: path for key, path in paths_by_level.items() if key in stored or rule_set.list_raw_rules(path)
             }
-        reader = DocumentReader(self.client, self.environment_id, [OVERRIDES])
+        reader = BatchReader(self.client, self.environment_id, [OVERRIDES])
         for levels in reader.prefetch(paths_by_level.values(), tuple):
             documents = self.read_raw_documents(rule_set, inventory, levels, self.data_sources, reader)
             yield from (document for document in documents if document.edits)
@@ -527,11 +527,11 @@ class OverrideStorage:
         inventory: Inventory,
         levels: LevelPath,
         sources: Collection[str],
-        reader: DocumentReader | None = None,
+        reader: BatchReader | None = None,
     ) -> Iterator[RawDocument]:
         """Yield the raw documents of these data sources at one level. ``reader`` may have prefetched them."""
         scope = rule_set.get_scope(levels, len(inventory.addresses.levels))
-        reader = reader or DocumentReader(self.client, self.environment_id)
+        reader = reader or BatchReader(self.client, self.environment_id)
         stored = {source: reader.read(levels, self.definitions[source], OVERRIDES).document for source in sources}
         needs_ledger = scope.kind == "node-level" and (any(stored.values()) or rule_set.list_raw_rules(levels))
         ledger = self.read_ledger(levels, reader) if needs_ledger else None

@@ -17,7 +17,7 @@ from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.configdb.client import changes
-from configdb_sync.configdb.client.document_reader import DocumentReader
+from configdb_sync.configdb.client.batch_reader import BatchReader
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
 from configdb_sync.core.inventory.nodes import Node, get_innermost_name, get_innermost_value
 from configdb_sync.core.inventory.storage import remove_from_index
@@ -326,7 +326,7 @@ class RemovedNodeCleaner:
         self, node: Node, sources: Collection[str], retained: Mapping[str, Iterable[str]]
     ) -> Iterator[StaleDocument]:
         """Yield each data source in which a removed node still has values, overrides or a record."""
-        reader = DocumentReader(self._client, self._environment_id)
+        reader = BatchReader(self._client, self._environment_id)
         reader.fetch([node.levels])
 
         def read_documents(data_source: str) -> tuple[Document, Document]:

@@ -7,8 +7,8 @@ from typing import Literal
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import EMPTY_DIGEST, Json, hash_document, is_json_equal
 from configdb_sync.basics.common.names import HIERARCHY_KEY, LevelPath
+from configdb_sync.configdb.client.batch_reader import BatchReader
 from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.client.level_merge import merge_levels
 from configdb_sync.configdb.client.model import OVERRIDES, Etags, TaggedDocument
 from configdb_sync.core.overrides.model.ledger import Ledger
@@ -112,13 +112,13 @@ class RemoteNode:
         return self._cache[data_source, kind]
 
     def _read(self, definition_id: int, kind: str) -> TaggedDocument:
-        reader = self._overrides if kind == OVERRIDES else DocumentReader(self._client, self._environment_id)
+        reader = self._overrides if kind == OVERRIDES else BatchReader(self._client, self._environment_id)
         return reader.read(self.levels, definition_id, kind)
 
     @cached_property
-    def _overrides(self) -> DocumentReader:
+    def _overrides(self) -> BatchReader:
         """A sync needs all of a node's overrides and its ledger, but only the values that have changed."""
-        reader = DocumentReader(self._client, self._environment_id, [OVERRIDES])
+        reader = BatchReader(self._client, self._environment_id, [OVERRIDES])
         reader.fetch([self.levels])
         return reader
 

@@ -14,7 +14,7 @@ _BATCH_SIZE = 10
 
 
 @dataclass
-class DocumentReader:
+class BatchReader:
     """Reads an environment's documents in batches, or one by one from a server that has no batches.
 
     The methods raise ``ConfigDBError``. The caller must not modify a document.

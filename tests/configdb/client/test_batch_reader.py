@@ -5,8 +5,8 @@ from contextlib import closing
 
 import pytest
 
+from configdb_sync.configdb.client.batch_reader import BatchReader
 from configdb_sync.configdb.client.connect import open_client
-from configdb_sync.configdb.client.document_reader import DocumentReader
 from configdb_sync.configdb.server.app import create_app
 from configdb_sync.errors import UnexpectedResponseError, UnknownNameError
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
@@ -43,7 +43,7 @@ def transport(tmp_path):
 
 
 def read_all(client, paths=PATHS):
-    reader = DocumentReader(client, 5)
+    reader = BatchReader(client, 5)
     return json.dumps(
         [
             [reader.read(path, 1, "values"), reader.read(path, 1, "overrides"), reader.read_effective(path, 1)]
