@@ -47,11 +47,8 @@ def _show_effective_data(request: Request[DataSourceQuery]) -> ApiResponse:
 
     If ConfigDB is unavailable, the response has status 203 and omits the data.
     """
-    documents, tenant_id, levels = (
-        request.context.documents,
-        request.resource.tenant,
-        parse_level(request.query.level or ""),
-    )
+    documents, tenant_id = request.context.documents, request.resource.tenant
+    levels = parse_level(request.query.level or "")
     resource = request.context.registry.get_data_source(request.resource)
     data_source_fields = msgspec.structs.asdict(build_data_source_view(tenant_id, resource))
     read_effective = documents.read_effective if request.may_read_secrets else documents.read_masked_effective

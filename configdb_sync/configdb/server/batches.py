@@ -5,7 +5,7 @@ top-level key of a document, so that a client can recognize a line that it has p
 """
 
 from collections.abc import Collection
-from typing import Annotated, Literal
+from typing import Annotated
 
 import msgspec
 import sqlalchemy as sa
@@ -39,7 +39,7 @@ _SELECT_DOCUMENTS = sa.select(_DOCUMENTS).where(
 
 class _Query(msgspec.Struct):
     levels: Annotated[list[tuple[str, str]], msgspec.Meta(max_length=_MAX_LEVELS)]
-    kinds: set[Literal["values", "overrides"]]
+    kinds: set[Kind]
 
 
 def list_documents(request: ConfigDBRequest, environment_id: int) -> ApiResponse:

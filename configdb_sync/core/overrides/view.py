@@ -164,10 +164,8 @@ class OverrideView:
         scopes = {rule.scope for rule in rules if keys is None or rule.key[0] in keys}
 
         def find_group(node: Node) -> Hashable:
-            tracked, active_rules = (
-                select_keys(self._get_tracked(node), keys),
-                rule_set.select_active(node, self.now, keys),
-            )
+            tracked = select_keys(self._get_tracked(node), keys)
+            active_rules = rule_set.select_active(node, self.now, keys)
             if node.id in self._missing_ids or not has_input_digests(tracked, (rule.key for rule in active_rules)):
                 return node.id
             needs_edits = any(entry.may_equal_fuel for entry in tracked.inputs)

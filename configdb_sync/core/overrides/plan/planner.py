@@ -172,8 +172,7 @@ class ChangePlanner(OverrideView):
             *(Target(ALL_NODES, key) for key in current.watched_keys if concerns_holds),
         }
         # Tools repeat their requests. If nothing changes, one node can stand for all equivalent nodes.
-        is_repeat = may_repeat and not (concerns_holds or current.unfinished or request.values or request.discarded)
-        is_repeat = is_repeat and len(entries) == len(current.rules) and not _select_new_values(proposals, current)
+        is_repeat = may_repeat and not concerns_holds and _is_repeated(request, entries, current)
         selected = self.select_nodes(targets)
         groups = self.choose_representatives(selected, current, keys=list_keys(targets)) if is_repeat else {}
         selected = [node for node in selected if groups.get(node.id, node) is node]
@@ -206,10 +205,8 @@ class ChangePlanner(OverrideView):
         if len(groups) > len(selected):
             if is_changed or preview.value_changes:
                 return self._plan(request, adoption, is_damaged=is_damaged, may_repeat=False)
-            preview, nodes = (
-                _extend_to_groups(preview, groups, self.add_all_secrets(preview.masker, reported)),
-                self.select_nodes(targets),
-            )
+            preview = _extend_to_groups(preview, groups, self.add_all_secrets(preview.masker, reported))
+            nodes = self.select_nodes(targets)
         if is_changed:
             change = add_key_changes(change, preview.masker, nodes, preview.value_changes)
             rule_set = replace(rule_set, history=(*rule_set.history[:-1], change))
@@ -354,6 +351,13 @@ def _check_ids_are_unique(rules: Iterable[Rule]) -> None:
         if rule.id in rule_ids:
             raise InvalidRuleError(f"{rule} is specified twice", hint="remove one of the two entries")
         rule_ids.add(rule.id)
+
+
+def _is_repeated(request: ChangeRequest, entries: Sequence[Rule | Proposal], current: RuleSet) -> bool:
+    """Return whether a request seems to ask only for what is stored. Only the full plan can confirm this."""
+    if current.unfinished or request.values or request.discarded or len(entries) != len(current.rules):
+        return False
+    return not _select_new_values([entry for entry in entries if isinstance(entry, Proposal)], current)
 
 
 def _select_new_values(proposals: Iterable[Proposal], current: RuleSet) -> list[Proposal]:

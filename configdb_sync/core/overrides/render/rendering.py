@@ -11,9 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from functools import cache, cached_property, partial
-from itertools import takewhile
-from operator import is_not
+from functools import cache, cached_property
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -618,9 +616,7 @@ def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
     role_rules = [rule for rule in rules if rule.scope.kind == "role"]
     if len({rule.scope for rule in role_rules}) < 2:
         return
-    index = KeyIndex(sorted(role_rules, key=lambda rule: len(rule.key)))
-    earlier = {rule: takewhile(partial(is_not, rule), index.find_containing(rule.key)) for rule in role_rules}
-    for first, second in ((other, rule) for rule in role_rules for other in earlier[rule] if other.scope != rule.scope):
+    for first, second in _find_overlapping_pairs(role_rules):
         if first.data_source and second.data_source and first.data_source != second.data_source:
             continue
         if any(is_prefix(key, second.key) for key in node_keys):
@@ -631,6 +627,17 @@ def find_conflicts(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
         ]
         if not is_json_equal(*values):
             yield first, second
+
+
+def _find_overlapping_pairs(rules: Sequence[Rule]) -> Iterator[tuple[Rule, Rule]]:
+    """Yield once each pair of rules in different scopes where the first rule's key contains the second's."""
+    index = KeyIndex(sorted(rules, key=lambda rule: len(rule.key)))
+    for rule in rules:
+        for other in index.find_containing(rule.key):
+            if other is rule:
+                break
+            if other.scope != rule.scope:
+                yield other, rule
 
 
 def _compute_value_from_rules(rules: Iterable[Rule], key: KeyPath) -> JsonOrAbsent:
