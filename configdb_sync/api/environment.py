@@ -375,9 +375,9 @@ class Environment:
             calling_class, calling_module: The Puppet class and module that perform the lookup.
             show_secrets: Do not mask secrets in the result's ``display_value`` and explanation. The result's ``value``
                 is never masked.
-            ask_nodes: Query the nodes if the key is a service option that is not set in Hiera. The result is then the
-                value in the service's configuration file, or the service's default. With ``explain``, the result also
-                includes the option's type and help text.
+            ask_nodes: Query the nodes if the key is a service option. The result is then the value in the service's
+                configuration file, or the service's default. With ``explain``, the result also includes the option's
+                type and help text.
 
         Raises:
             SettingsError: An argument is invalid, or the selected nodes have different values.

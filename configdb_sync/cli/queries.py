@@ -136,8 +136,8 @@ def lookup_key(env: Environment, *, key: str, output_format: str, **options: Any
     sources are searched in the order defined in the node's hiera.yaml, or in Fuel's default order if that file is not
     available. Secrets are masked, even when they are interpolated into other values.
 
-    If KEY is a service option that is not overridden, the command prints the value in the service's configuration file.
-    If the file does not set the option, the command prints the service's default.
+    If KEY is a service option, the command prints the value in the service's configuration file, even if an override
+    has another value. If the file does not set the option, the command prints the service's default.
     """
     lookup = env.lookup(key, **options)
     if lookup.explanation is None:
