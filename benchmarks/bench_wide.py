@@ -6,7 +6,9 @@ times: once with cold caches, and twice with warm ones. A case that the earlier 
 """
 
 import argparse
+import math
 import statistics
+import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, suppress
@@ -120,6 +122,8 @@ def _take_turns[T](both: Sequence[T], run: Callable[[T, Case], float], cases: Se
         seconds, baseline = run(current, case), None
         with suppress(CaseError):
             baseline = run(earlier, case)
+        # A large cloud takes hours, so show each result at once.
+        print(f"  {seconds:8.3f} s {baseline or math.nan:8.3f} s  {case}", file=sys.stderr)
         yield case, seconds, baseline
 
 
