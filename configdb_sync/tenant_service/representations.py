@@ -322,8 +322,11 @@ def build_move_action(preview: MovePreview) -> MoveAction:
 
 
 def compute_row_etag(tenant_id: str, row: Tenant | EnvironmentHolding | Resource) -> str:
-    """Return the ETag of a tenant, an environment or a data source. A row's version increases with each change."""
-    return compute_etag(type(row).__name__, tenant_id, row.number, row.created_at, row.version)
+    """Return the ETag of a tenant, an environment or a data source.
+
+    A row's version increases with each change. After a backup is restored, it repeats, but at a different time.
+    """
+    return compute_etag(type(row).__name__, tenant_id, row.number, row.created_at, row.version, row.updated_at)
 
 
 def build_metadata_headers(tenant_id: str, row: Tenant | EnvironmentHolding | Resource, etag: str) -> HeaderLines:

@@ -18,6 +18,7 @@ from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.urls import percent_encode
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
+from configdb_sync.infrastructure.store.tenant_schema import HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.infrastructure.web.access import OpenAccess
 from configdb_sync.tenant_service.app import TenantsApplication
 from configdb_sync.tenants.paths import ResourcePath
@@ -251,6 +252,23 @@ class TestShow:
         etags.append(api.get(url_for(tenant_a)).etag)
         assert len(set(etags)) == 4
         assert api.get(f"{url_for(tenant_a)}?fields=id,status").json == {"id": tenant_a, "status": "BUILD"}
+
+    def test_etag_is_not_repeated_after_an_older_state_is_restored(
+        self, api: Api, registry: Registry, tenant_a: str, environment_id: int
+    ) -> None:
+        registry.register(create_change_info(), tenant_a, environment_id, {"astute": None})
+        urls = [url_for(tenant_a), url_for(tenant_a, environment_id), url_for(tenant_a, environment_id, "astute")]
+
+        def rewind_versions(connection):
+            for table in (TENANTS, HOLDINGS, RESOURCES):
+                connection.execute(table.update().values(version=1000))
+
+        etags = set()
+        for status in (Status.ERROR, Status.ACTIVE):
+            registry.database.write(rewind_versions)
+            registry.set_status(create_change_info(), environment_id, {"astute": (status, None)})
+            etags.update(api.get(url).etag for url in urls)
+        assert len(etags) == 6
 
     def test_environment_etag_changes_with_the_details_of_a_data_source(
         self, api: Api, registry: Registry, tenant_a: str, environment_id: int
