@@ -142,6 +142,12 @@ COMMANDS = (
     Case("sync", "before the requests"),
 )
 
+
+def _build_text_rule(text: str) -> dict[str, Any]:
+    """Return a rule set whose value, unlike a number or an IP address, is compared with all nodes' secrets."""
+    return {"overrides": [{"key": "database_vip", "value": text, "node": 2}]}
+
+
 _ENVIRONMENT = f"/environments/{ENVIRONMENT_ID}"
 _OWNED = f"/v1.0/acme{_ENVIRONMENT}"
 _FOR_ALL = {"overrides": [{"key": "database_vip", "value": "10.30.0.4", "all": True}]}
@@ -166,6 +172,8 @@ TENANT_REQUESTS = (
     Case(f"PUT {_ENVIRONMENT}/rules/all", "a rule for all nodes", _FOR_ALL, goal=0.5),
     Case(f"PUT {_ENVIRONMENT}/rules/all", "repeated", _FOR_ALL, is_constant=True),
     Case(f"PUT {_ENVIRONMENT}/rules/one", "a rule for one node", _FOR_ONE, is_constant=True),
+    Case(f"PUT {_ENVIRONMENT}/rules/one", "text, the first since a sync", _build_text_rule("vip-1.example.org")),
+    Case(f"PUT {_ENVIRONMENT}/rules/one", "text", _build_text_rule("vip-2.example.org"), is_constant=True),
     Case(f"DELETE {_ENVIRONMENT}/rules/one", is_constant=True),
     Case(f"DELETE {_ENVIRONMENT}/rules/all", goal=0.5),
     Case("POST /status/sign-in", "without a form", outcome=415),

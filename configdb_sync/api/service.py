@@ -3,12 +3,10 @@
 Requests share one ConfigDB client. Each change is recorded with the HTTP caller as its author.
 """
 
-import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
-from typing import Any
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.api.wiring.option_inspection import change_overrides
@@ -19,6 +17,7 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.masking import Masker, erase_digests
 from configdb_sync.basics.common.names import LevelPath
+from configdb_sync.basics.common.versioned_cache import VersionedCache
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.lookup import MergeStrategy
 from configdb_sync.configdb.client import changes
@@ -26,7 +25,6 @@ from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import VALUES, ChangeAuthor, DocumentAddress, OverrideSummary
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.inventory.selection import Selection
-from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.model.rules import Rule, Target
 from configdb_sync.core.overrides.model.tenant_secrets import SecretScan, TenantSecrets, read_plugin_blocks
@@ -58,18 +56,10 @@ from configdb_sync.infrastructure.store.sync_states import read_matrix_version
 from configdb_sync.infrastructure.store.tracked_nodes import TrackedNodeStore
 from configdb_sync.operations.status.parameters import LookupQuery
 
+_MAX_CACHED_RESULTS = 1000
 _MAX_LOCK_WAIT_SECONDS = 5.0
 _MAX_MATCHES = 100_000
 """The maximum number of matches in one search, which limits memory use. A key counts once per node."""
-
-
-@dataclass
-class _CacheEntry:
-    """The last result of one kind of query on one environment. It is valid as long as ``version`` is current."""
-
-    version: object = field(default_factory=object)
-    value: Any = field(default=None, repr=False)
-    lock: threading.Lock = field(default_factory=threading.Lock)
 
 
 @dataclass(frozen=True)
@@ -84,7 +74,9 @@ class ServiceApi:
 
     session: Session
     get_client: Callable[[], ConfigDBClient]
-    _cache: dict[tuple[int, str], _CacheEntry] = field(default_factory=dict, repr=False, compare=False)
+    _cache: VersionedCache = field(
+        default_factory=lambda: VersionedCache(_MAX_CACHED_RESULTS), repr=False, compare=False
+    )
     _pinned_versions: dict[int, object] | None = field(default=None, repr=False, compare=False)
 
     def pin_versions(self) -> ServiceApi:
@@ -122,14 +114,8 @@ class ServiceApi:
 
     def _cached[T](self, environment_id: int, name: str, compute: Callable[[], T], version: object = None) -> T:
         """Return ``compute()``, or its last result if ``version``, by default the data's version, is the same."""
-        # The version is read first, so that a write during the computation causes another one.
         version = version or self._read_data_version(environment_id)
-        entry = self._cache.setdefault((environment_id, name), _CacheEntry())
-        with entry.lock:
-            if entry.version != version:
-                entry.value, entry.version = compute(), version
-            value: T = entry.value
-            return value
+        return self._cache.get_or_compute((environment_id, name), version, compute)
 
     @cached_property
     def _masker(self) -> Masker:
@@ -296,20 +282,11 @@ class ServiceApi:
         """
         effective = self.get_client().get_effective(address.env, address.levels, address.definition)
         masker = self.load_masker(address.env, address.levels).with_secrets_in([effective, self.session.settings.login])
-        secret_values, tenant_secrets = self._load_secrets(address.env)
+        scan = partial(self._scan_for_secrets, address.env)
+        secret_values, tenant_secrets = self._cached(address.env, "secrets", scan, [self.read_revisions(address.env)])
         masker = tenant_secrets.extend_masker(masker.with_secrets(values=secret_values), address.data_source, effective)
         masked_document: Document = erase_digests(masker.mask((), effective))
         return masked_document
-
-    def _load_secrets(self, environment_id: int) -> tuple[frozenset[str], TenantSecrets]:
-        scan = partial(self._scan_for_secrets, environment_id)
-        return self._cached(environment_id, "secrets", scan, [self.read_revisions(environment_id)])
-
-    def _share_secrets[ViewT: OverrideView](self, view: ViewT) -> ViewT:
-        """Return a view that reuses the secrets which this service has found."""
-        return replace(
-            view, base_masker=self._masker, load_secrets=lambda: self._load_secrets(view.storage.environment_id)[0]
-        )
 
     def _scan_for_secrets(self, environment_id: int) -> tuple[frozenset[str], TenantSecrets]:
         """Return the secrets at all levels of an environment."""
@@ -357,14 +334,14 @@ class ServiceApi:
             SettingsError: An entry is invalid, or conflicts with another owner's rule. Nothing has changed.
         """
         client = self.get_client().with_author(ChangeAuthor(run=run, author=author))
-        session = replace(self._limit_lock_wait(), author=author, run_id=run, shared_client=client)
+        session = replace(
+            self._limit_lock_wait(), author=author, run_id=run, shared_client=client, shared_masker=self._masker
+        )
         options = ApplyOptions(
             prune=True, reason=reason, ownership=Ownership.TAKE if force else Ownership.REFUSE, check=check
         )
 
-        def change(editor: OverrideEditor) -> ApplyResult:
-            return apply_overrides_file(self._share_secrets(editor), file, options)
-
+        change = partial(apply_overrides_file, file=file, options=options)
         return change_overrides(session, environment_id, None, change, dry_run=dry_run, check_unchanged=False)
 
     def has_rule_set(self, environment_id: int, name: str) -> bool:
@@ -386,7 +363,7 @@ class ServiceApi:
                 rule_set = view.storage.read_rules()
                 known_rules = list_known_rules(rule_set, view.storage.iter_changes(rule_set))
                 targets = {Target(rule.scope, rule.key[0]) for rule in known_rules if rule.manager == name}
-                statuses = replace(self._share_secrets(view), inventory=inventory).list_overrides(
+                statuses = replace(view, inventory=inventory, base_masker=self._masker).list_overrides(
                     include_removed=True, targets=targets if name else None
                 )
                 return group_by_manager(statuses, rule_set, known_rules, inventory.nodes, view.now)

@@ -4,8 +4,9 @@ from dataclasses import dataclass, field
 
 from configdb_sync.api.service import ServiceApi
 from configdb_sync.basics.common.clock import Clock, SystemClock
+from configdb_sync.basics.common.versioned_cache import VersionedCache
 from configdb_sync.operations.status.configdb_probe import ConfigDBProbe
-from configdb_sync.operations.status.history import StatusHistory, VersionedCache
+from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service.metrics import RequestMetrics
 from configdb_sync.tenant_service.sign_in import SignIn
 from configdb_sync.tenants.outbox_worker import OutboxWorker

@@ -136,6 +136,7 @@ def _build[ViewT: OverrideView](create: Callable[..., ViewT], session: Session, 
         is_tracker_current=lambda now: read_tracker(lambda tracker: tracker.is_current(storage.client, now)),
         load_versions=cache(lambda: read_tracker(lambda tracker: tracker.store.load_versions())),
         load_written_values=cache(partial(read_record, load_written_values)),
+        secrets_cache=session.secrets_cache,
     )
 
 

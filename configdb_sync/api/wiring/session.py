@@ -18,6 +18,7 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 from configdb_sync.basics.common.paths import is_file
+from configdb_sync.basics.common.versioned_cache import VersionedCache
 from configdb_sync.basics.settings.loader import Settings, SettingsLayer, read_settings
 from configdb_sync.basics.settings.state_directory import (
     SYSTEM_STATE_PATH,
@@ -54,7 +55,6 @@ lazy from configdb_sync.fuel.nailgun import connect as nailgun_connect
 lazy from configdb_sync.fuel.nailgun.client import NailgunClient
 lazy from configdb_sync.infrastructure.http.trust import Trust
 lazy from configdb_sync.infrastructure.store.records import load_fqdns
-lazy from configdb_sync.operations.status.history import VersionedCache
 lazy from configdb_sync.tenants.registry import Registry, open_registry
 
 MASTER = Master()
@@ -82,6 +82,8 @@ class Session:
         load_settings: A function that loads the settings for another environment.
         shared_client: A ConfigDB client to use instead of opening a new connection. The session does not close it.
         status_caches: What storing the status has computed, by database URL. Copies of the session share it.
+        secrets_cache: The secrets of all nodes, by environment. Copies of the session share it.
+        shared_masker: The base masker of a service, which remembers the blocks that it has scanned.
         shared_inventory: The inventory to use for its environment instead of reading it again. Only for queries.
         get_shared_database: Returns the state database that a service keeps open, to use instead of new connections.
         show_secrets: Disable masking. Set this only for read-only queries such as lookups, whose results are never
@@ -99,11 +101,13 @@ class Session:
     environment_id: int | None = None
     load_settings: Callable[..., Settings] | None = field(default=None, repr=False)
     shared_client: ConfigDBClient | None = field(default=None, repr=False)
+    shared_masker: Masker | None = field(default=None, repr=False)
     shared_inventory: Inventory | None = field(default=None, repr=False)
     get_shared_database: Callable[[], Database] | None = field(default=None, repr=False)
     show_secrets: bool = False
     nailgun_timeout: threading.Event | None = field(default=None, repr=False)
     status_caches: dict[str, VersionedCache] = field(default_factory=dict, repr=False, compare=False)
+    secrets_cache: VersionedCache = field(default_factory=VersionedCache, repr=False, compare=False)
     _databases: MutableMapping[Hashable, Database] = field(
         default_factory=WeakValueDictionary, repr=False, compare=False
     )
@@ -156,7 +160,7 @@ class Session:
 
         ``OverrideStorage.load_masker`` extends it with the secrets of a specific environment.
         """
-        return Masker(self._mask_key, show_secrets=self.show_secrets)
+        return self.shared_masker or Masker(self._mask_key, show_secrets=self.show_secrets)
 
     @property
     def service_id(self) -> str:

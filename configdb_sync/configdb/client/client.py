@@ -501,6 +501,11 @@ class ConfigDBClient(BaseClient):
         revisions = self._fetch_revision(env_id, RevisionResponse)
         return None if revisions is None else revisions.definitions
 
+    def get_values_revision(self, env_id: int) -> str | None:
+        """Return a string that changes whenever values are written, or None like ``get_definition_revisions``."""
+        revisions = self._fetch_revision(env_id, RevisionResponse)
+        return None if revisions is None else revisions.values
+
     def _fetch_revision[T](self, env_id: int, response_type: type[T], query: str = "") -> T | None:
         if not self.keeps_versions:
             return None

@@ -172,12 +172,14 @@ class RevisionResponse(msgspec.Struct, frozen=True):
         own_writes: The number of writes that one sync run made after a given write. The ``run`` query parameter
             identifies the run, and ``since`` identifies the write.
         definitions: The revision of each resource definition that has been written to, keyed by definition ID.
+        values: The revision of all values, which a write to the overrides does not change.
     """
 
     writes: int
     last_write: int
     own_writes: int
     definitions: dict[int, str]
+    values: str | None = None
 
 
 class OverrideSummary(msgspec.Struct, frozen=True):

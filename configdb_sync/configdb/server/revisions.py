@@ -4,7 +4,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from sqlalchemy import Connection, bindparam, case, func, select
+from sqlalchemy import Connection, Row, bindparam, case, func, select
 
 from configdb_sync.configdb.client.model import RevisionResponse
 from configdb_sync.configdb.server.environments import get_environment
@@ -23,12 +23,17 @@ _TOTALS = (
         documents.c.definition_id,
         func.sum(documents.c.values_version + documents.c.overrides_version).label("write_count"),
         func.max(_LAST_VERSION_ID).label("last_id"),
+        func.max(_VALUES_ID).label("last_values_id"),
     )
     .where(documents.c.environment_id == bindparam("environment"))
     .group_by(documents.c.definition_id)
     .subquery()
 )
-_SELECT_TOTALS = select(_TOTALS, versions.c.time).outerjoin(versions, versions.c.id == _TOTALS.c.last_id)
+_SELECT_TOTALS = select(
+    _TOTALS,
+    select(versions.c.time).where(versions.c.id == _TOTALS.c.last_id).scalar_subquery().label("last_time"),
+    select(versions.c.time).where(versions.c.id == _TOTALS.c.last_values_id).scalar_subquery().label("values_time"),
+)
 # With a join, SQLite would visit the versions of every document instead of only the newest versions.
 _VERSION_ENVIRONMENT = select(documents.c.environment_id).where(documents.c.id == versions.c.document_id)
 _COUNT_OWN_WRITES = select(func.count()).where(
@@ -52,22 +57,25 @@ def show_revision(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
 
     def fetch_revision(connection: Connection) -> RevisionResponse:
         get_environment(connection, environment_id)
-        writes, last_write, definitions = 0, 0, {}
-        for definition_id, write_count, last_id, last_time in _read_totals(connection, environment_id):
-            # After a backup is restored, other writes reach the same counts and IDs, but at a different time.
-            definitions[definition_id] = f"{write_count}.{last_id}.{last_time or 0}"
-            writes, last_write = writes + int(write_count), max(last_write, last_id)
+        totals = _read_totals(connection, environment_id)
+        # After a backup is restored, other writes reach the same counts and IDs, but at a different time.
+        definitions = {row.definition_id: f"{row.write_count}.{row.last_id}.{row.last_time or 0}" for row in totals}
+        values_id, values_time = max(((row.last_values_id, row.values_time or 0) for row in totals), default=(0, 0))
+        writes, last_write = (
+            sum(int(row.write_count) for row in totals),
+            max((row.last_id for row in totals), default=0),
+        )
         own_writes = 0
         if since is not None and run_id is not None:
             parameters = {"since": int(since), "run": run_id, "environment": environment_id}
             own_writes = connection.execute(_COUNT_OWN_WRITES, parameters).scalar_one()
-        return RevisionResponse(writes, last_write, own_writes, definitions)
+        return RevisionResponse(writes, last_write, own_writes, definitions, f"{values_id}.{values_time}")
 
     return json_response(request.query(fetch_revision))
 
 
-def _read_totals(connection: Connection, environment_id: int) -> Sequence[Sequence[Any]]:
-    """Return each definition's ID, its number of writes, and the ID and the time of its last version.
+def _read_totals(connection: Connection, environment_id: int) -> Sequence[Row[Any]]:
+    """Return each definition's ID, its number of writes, and the IDs and times of its last version and last values.
 
     The query visits every document, which is too slow for tools that poll a large environment. Each connection
     therefore keeps the result until anything is committed to the database.

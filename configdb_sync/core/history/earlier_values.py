@@ -9,11 +9,11 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, dumps
 from configdb_sync.basics.common.masking import MIN_COPY_LENGTH, contains_mask, is_secret_path
 from configdb_sync.basics.common.secret_patterns import is_distinctive, is_secret_name, list_spellings
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import get_value, iter_leaves, replace_value
+from configdb_sync.core.inventory.keys import get_value, iter_leaves, nest_value, replace_value
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.key_changes import KeyChange
 from configdb_sync.core.overrides.model.rules import Rule
-from configdb_sync.core.sync.cleanup.stored_data import Place, StoredData, nest_value
+from configdb_sync.core.sync.cleanup.stored_data import Place, StoredData
 
 ERASED = "(erased)"
 CURRENT_PLACES = frozenset({Place.VALUES, Place.RULE})

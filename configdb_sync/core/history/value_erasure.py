@@ -14,11 +14,11 @@ from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES
 from configdb_sync.core.history.earlier_values import CURRENT_PLACES, ERASED, EarlierValues
-from configdb_sync.core.inventory.keys import get_value
+from configdb_sync.core.inventory.keys import get_value, nest_value
 from configdb_sync.core.overrides.editor import OverrideEditor
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.key_changes import KeyChange
-from configdb_sync.core.sync.cleanup.stored_data import Place, iter_stored_data, nest_value
+from configdb_sync.core.sync.cleanup.stored_data import Place, iter_stored_data
 from configdb_sync.core.sync.upload_history import rewrite_uploads
 from configdb_sync.errors import ConcurrentChangeError, SettingsError
 from configdb_sync.infrastructure.store.database import Database

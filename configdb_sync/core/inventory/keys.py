@@ -134,6 +134,12 @@ def replace_value(data: JsonOrAbsent, path: KeyPath, value: JsonOrAbsent) -> Jso
     return {**data, path[0]: child}
 
 
+def nest_value(key: KeyPath, value: JsonOrAbsent) -> Document:
+    """Return a document that has only this key."""
+    document: Document = {} if value is ABSENT else replace_value({}, key, value)
+    return document
+
+
 def iter_leaves(data: Json, path: KeyPath = ()) -> Iterator[tuple[KeyPath, Json]]:
     """Yield ``(path, value)`` for every scalar, list and empty mapping in ``data``."""
     if isinstance(data, dict) and data:

@@ -11,15 +11,17 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.common.secret_patterns import may_repeat_secret
 from configdb_sync.basics.common.sorting import natural_sort_key
+from configdb_sync.basics.common.versioned_cache import VersionedCache
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.hiera.layers import LayerBuilder
-from configdb_sync.core.inventory.keys import is_overlapping
+from configdb_sync.configdb.client.model import VALUES
+from configdb_sync.core.inventory.keys import is_overlapping, nest_value
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.adoption import Adoption, plan_adoption
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
-from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Target, list_keys
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Target, iter_rule_leaves, list_keys
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, is_for_missing_service, render
 from configdb_sync.core.overrides.report.effects import combine_states, compute_removal_states, compute_state
@@ -52,7 +54,7 @@ class OverrideView:
         load_edited_keys: Returns the keys on a node whose base values come from a manual edit.
         load_versions, load_written_values: See ``DeployedOverrides``.
         is_tracker_current: Returns whether the tracking data is up to date at the given time. See ``count_validity``.
-        load_secrets: Returns the secrets of all nodes, if a service keeps them.
+        secrets_cache: Keeps the secrets of all nodes between views.
         inspection: What the nodes have reported about the service options that a change sets.
     """
 
@@ -65,7 +67,7 @@ class OverrideView:
     is_tracker_current: Callable[[datetime], bool] = lambda _now: False
     load_versions: Callable[[], Mapping[int, bytes]] = dict
     load_written_values: Callable[[str], Documents] = lambda _node_id: {}
-    load_secrets: Callable[[], Iterable[str]] | None = None
+    secrets_cache: VersionedCache = field(default_factory=VersionedCache)
     inspection: OptionInspection = field(default_factory=dict)
 
     @cached_property
@@ -108,14 +110,28 @@ class OverrideView:
         sample_paths = [] if is_node else [node.levels for node in self.inventory.stored_nodes[:1]]
         return self.storage.load_masker(self.base_masker, rule_set, [levels, *sample_paths])
 
-    def add_all_secrets(self, masker: Masker, rules: Iterable[Rule]) -> Masker:
-        """Return a masker for the values of rules, which may repeat a secret of a node that was not read."""
-        if not any(may_repeat_secret(rule.value) for rule in rules):
+    def add_all_secrets(self, masker: Masker, rule_set: RuleSet, rules: Iterable[Rule]) -> Masker:
+        """Return a masker for the values of ``rules``, which may repeat a secret of a node that was not read."""
+        if not any(
+            may_repeat_secret(leaf.value) and not masker.is_secret(leaf.key) for leaf in iter_rule_leaves(rules)
+        ):
             return masker
-        if self.load_secrets is not None:
-            return masker.with_secrets(values=self.load_secrets())
-        documents = self.storage.iter_documents(node.levels for node in self.inventory.nodes)
-        return masker.with_secrets_in(document for *_, document in documents)
+
+        def scan() -> frozenset[str]:
+            documents = self.storage.iter_documents((node.levels for node in self.inventory.nodes), [VALUES])
+            scanner = self.storage.load_masker(
+                self.base_masker, replace(NO_RULES, sensitive_keys=rule_set.sensitive_keys)
+            )
+            return scanner.with_secrets_in(document for *_, document in documents).secret_values
+
+        # A change to the rules writes no values, so it does not cause another scan.
+        revision = self.storage.client.get_values_revision(self.storage.environment_id) or object()
+        secrets = self.secrets_cache.get_or_compute(
+            self.storage.environment_id, (revision, rule_set.sensitive_keys), scan
+        )
+        return masker.with_secrets(values=secrets).with_secrets_in(
+            nest_value(rule.key, rule.value) for rule in rule_set.rules
+        )
 
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
@@ -235,7 +251,7 @@ class OverrideView:
 
         rules = [rule for rule in rules if keys is None or rule.key[0] in keys]
         if nodes is None and len({node.id for node in representatives.values()}) < len(self.inventory.nodes):
-            masker = self.add_all_secrets(masker, rules)
+            masker = self.add_all_secrets(masker, rule_set, rules)
         statuses = [self._build_status(rule, node_states, masker) for rule in rules]
         statuses += (
             OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())

@@ -1,14 +1,11 @@
 """Access to the run history, with a cache that is shared by all status queries."""
 
-import threading
-from collections.abc import Callable, Hashable
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, cast
-
-from cachetools import LRUCache
 
 from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.versioned_cache import VersionedCache
 from configdb_sync.configdb.client.addresses import Addresses
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.inventory.storage import load_addresses
@@ -16,31 +13,6 @@ from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.runs import RunStore
 from configdb_sync.operations.findings.store import FindingStore
-
-_NOT_CACHED = sentinel("_NOT_CACHED")
-
-
-class VersionedCache:
-    """A thread-safe LRU cache that recomputes an entry when the caller passes a different version."""
-
-    def __init__(self, max_entries: int = 64) -> None:
-        self._entries: LRUCache[Hashable, tuple[object, Any]] = LRUCache(max_entries)
-        self._lock = threading.Lock()
-
-    def get_or_compute[T](self, key: Hashable, version: object, compute: Callable[[], T]) -> T:
-        """Return the cached value for ``key``. If it is missing or has another version, compute and store it first."""
-        with self._lock:
-            cached_version, value = self._entries.get(key, (_NOT_CACHED, None))
-        if cached_version != version:
-            value = compute()
-            with self._lock:
-                self._entries[key] = version, value
-        return cast("T", value)
-
-    def discard(self, key: Hashable) -> None:
-        """Remove an entry, if it exists."""
-        with self._lock:
-            self._entries.pop(key, None)
 
 
 @dataclass(frozen=True)

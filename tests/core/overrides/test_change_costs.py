@@ -87,6 +87,57 @@ def test_copy_of_one_nodes_secret_is_masked_whichever_nodes_are_read(empty_cloud
     assert "Only77pw" not in str(results)
 
 
+@pytest.mark.parametrize("scope", [("--node", "2"), ("--role", "compute"), ("--all",)])
+@pytest.mark.parametrize("owner", ["Fuel", "a rule", "a later sync"])
+def test_copy_of_another_nodes_secret_is_masked_in_every_output(empty_cloud, scope, owner):
+    secret = {"password": "Zq8xNode3Only77pw"}
+    for node_id in (1, 2):
+        empty_cloud.add_node(node_id, ipmi={"user": "ops"})
+    if owner != "a later sync":
+        empty_cloud.add_node(3, ipmi=secret if owner == "Fuel" else {"user": "ops"})
+    empty_cloud.sync()
+    empty_cloud.env.overrides.set("ipmi.user", "Operator-1", node=1)
+    if owner == "a rule":
+        empty_cloud.env.overrides.set("ipmi", secret, node=3, new_key=True)
+    elif owner == "a later sync":
+        empty_cloud.add_node(3, ipmi=secret)
+        empty_cloud.sync()
+
+    outputs = [
+        empty_cloud.env.overrides.set("ipmi.note", "login Zq8xNode3Only77pw", node=2, new_key=True).statuses[0].value
+    ]
+    empty_cloud.cli("override", "unset", "ipmi.note", "--node", "2")
+    commands = [
+        ("override", "set", "ipmi.hint=login Zq8xNode3Only77pw", *scope, "--new-key"),
+        ("history", "list", "-f", "json"),
+        ("history", "show", "last"),
+        ("plan", "--node", "2"),
+        ("sync", "--node", "2"),
+        ("lookup", "ipmi", "--node", "2"),
+        ("node", "show", "2"),
+        ("override", "list", "--node", "2"),
+        ("override", "unset", "ipmi.hint", *scope),
+    ]
+    results = [empty_cloud.cli(*command) for command in commands]
+    assert [result.err for result in results if result.code > 0 and "error" in result.err] == []
+    assert "Only77pw" not in str([outputs, results])
+    assert "Operator-1" in empty_cloud.cli("override", "list").out
+
+
+def test_changes_scan_the_nodes_for_secrets_only_once(uneven_cloud, monkeypatch):
+    env = uneven_cloud.env
+    env.overrides.set("motd", "Welcome 1", node=9, new_key=True)
+    iter_documents, read_paths = OverrideStorage.iter_documents, []
+
+    def record(storage, paths, *kinds):
+        read_paths.extend(paths := list(paths))
+        return iter_documents(storage, paths, *kinds)
+
+    monkeypatch.setattr(OverrideStorage, "iter_documents", record)
+    env.overrides.set("motd", "Welcome 2", node=9)
+    assert len(set(read_paths)) == 1
+
+
 def test_change_for_one_node_reads_no_other(uneven_cloud, read_ids):
     uneven_cloud.env.overrides.set("workers", 5, node=9)
     assert read_ids == ["9"]

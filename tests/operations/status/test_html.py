@@ -13,9 +13,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from jinja2 import UndefinedError
 
+from configdb_sync.basics.common.versioned_cache import VersionedCache
 from configdb_sync.core.overrides.tracking.states import DeploymentState, State
 from configdb_sync.core.sync.report.outputs import ProblemOutput
-from configdb_sync.operations.status.history import VersionedCache
 from configdb_sync.operations.status.render import html
 from configdb_sync.operations.status.render.links import Links
 from configdb_sync.operations.status.render.single_file import FileLinks

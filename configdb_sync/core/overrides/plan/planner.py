@@ -10,7 +10,6 @@ from typing import NamedTuple
 from configdb_sync.basics.common.jsonvalues import Document, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath
-from configdb_sync.basics.common.secret_patterns import may_repeat_secret
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.adoption import Adoption
@@ -189,9 +188,8 @@ class ChangePlanner(OverrideView):
         check_growth(usage, measure_rules(rules))
         change = self.build_change(request, current, rules)
         is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
-        rule_set, held = current, HoldSummary() if is_damaged else None
-        if is_changed:
-            rule_set = replace(current, sensitive_keys=(*current.sensitive_keys, *secret_keys)).apply(change)
+        rule_set = self._apply(change, current, secret_keys) if is_changed else current
+        held = HoldSummary() if is_damaged else None
         rule_set = replace(rule_set, unfinished=tuple(sorted(targets, key=str)))
         if concerns_holds and is_changed:
             hold_editor = self.build_hold_editor(rule_set, node_data)
@@ -205,7 +203,7 @@ class ChangePlanner(OverrideView):
         if len(groups) > len(selected):
             if is_changed or preview.value_changes:
                 return self._plan(request, adoption, is_damaged=is_damaged, may_repeat=False)
-            preview = _extend_to_groups(preview, groups, self.add_all_secrets(preview.masker, reported))
+            preview = _extend_to_groups(preview, groups, self.add_all_secrets(preview.masker, current, reported))
             nodes = self.select_nodes(targets)
         if is_changed:
             change = add_key_changes(change, preview.masker, nodes, preview.value_changes)
@@ -241,6 +239,20 @@ class ChangePlanner(OverrideView):
                 secret_keys |= validator.find_secret_keys(rule, members)
         return rules, secret_keys
 
+    def _apply(self, change: Change, current: RuleSet, secret_keys: Iterable[KeyPath]) -> RuleSet:
+        """Return the rules after a change, with the keys that must be masked from now on.
+
+        They include a key that is given a copy of a secret, because most readers know only some nodes' secrets.
+        """
+        rule_set = replace(current, sensitive_keys=(*current.sensitive_keys, *secret_keys)).apply(change)
+        masker = self.add_all_secrets(self.storage.load_masker(self.base_masker, rule_set), rule_set, change.added)
+        copies = {
+            leaf.key
+            for leaf in iter_rule_leaves(change.added)
+            if masker.with_keys_of_copies(leaf.value, leaf.key) is not masker
+        }
+        return replace(rule_set, sensitive_keys=tuple(sorted(copies.union(rule_set.sensitive_keys))))
+
     def _preview(
         self,
         request: ChangeRequest,
@@ -260,9 +272,6 @@ class ChangePlanner(OverrideView):
             masker = self.load_masker(rule_set, next((data.node.levels for data in node_data), ()))
         else:
             masker = self.storage.load_masker(self.base_masker, rule_set)
-        if request.shows_values and any(may_repeat_secret(rule.value) for rule in rules):
-            # The first node's change may show a secret of the last node.
-            masker = masker.with_secrets_in(document for data in node_data for document in data.values.values())
         value_changes = ValueChanges(masker.with_secrets_in(edit.after for edit in request.values))
         leaves = set(iter_rule_leaves(rules))
         states: dict[Rule, dict[str, NodeState]] = defaultdict(dict)

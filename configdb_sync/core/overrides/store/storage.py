@@ -197,13 +197,15 @@ class OverrideStorage:
         bookkeeping_id = self.definitions.get(BOOKKEEPING_DATA_SOURCE)
         return {} if bookkeeping_id is None else self.client.get_values(self.environment_id, (), bookkeeping_id)
 
-    def iter_documents(self, level_paths: Iterable[LevelPath]) -> Iterator[tuple[LevelPath, str, str, Document]]:
-        """Yield ``(level, data source, kind, document)`` for the values and overrides at these levels and above."""
-        reader = BatchReader(self.client, self.environment_id)
+    def iter_documents(
+        self, level_paths: Iterable[LevelPath], kinds: Collection[str] = (VALUES, OVERRIDES)
+    ) -> Iterator[tuple[LevelPath, str, str, Document]]:
+        """Yield ``(level, data source, kind, document)`` for the documents at these levels and above."""
+        reader = BatchReader(self.client, self.environment_id, kinds)
         paths = dict.fromkeys(path[:depth] for path in level_paths for depth in range(len(path) + 1))
         for levels in reader.prefetch(paths, tuple):
             for name in self.data_sources:
-                for kind in (VALUES, OVERRIDES):
+                for kind in kinds:
                     yield levels, name, kind, reader.read(levels, self.definitions[name], kind).document
 
     def read_rules_document(self) -> tuple[Document, str | None]:

@@ -8,12 +8,11 @@ from enum import StrEnum
 from functools import partial
 from itertools import product
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsent
+from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
-from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
-from configdb_sync.core.inventory.keys import replace_value
+from configdb_sync.core.inventory.keys import nest_value
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.view import OverrideView
@@ -130,9 +129,3 @@ def _iter_records(view: OverrideView, database: Database) -> Iterator[StoredData
             for name, entry in record.overridden.items():
                 for value in (entry.node_value, *entry.written_values):
                     yield build(Place.RECORD, nest_value((name,), value))
-
-
-def nest_value(key: KeyPath, value: JsonOrAbsent) -> Document:
-    """Return a document that has only this key."""
-    document: Document = {} if value is ABSENT else replace_value({}, key, value)
-    return document
