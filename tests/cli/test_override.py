@@ -134,6 +134,18 @@ def test_dry_run_shows_the_effect_and_changes_nothing(cloud: Cloud) -> None:
 
 
 @pytest.mark.slow
+def test_change_of_several_inputs_asks_for_the_globals_task_once(cloud: Cloud) -> None:
+    cloud.add_node(7, amqp_ports=1, memcache_server_port=2)
+    cloud.write(7, "globals", {"amqp_port": 1, "memcached_port": 2})
+    cloud.sync()
+    outputs = [run_override(cloud, "set amqp_ports=3 memcache_server_port=4 --node 7")]
+    outputs += [result.out + result.err for result in (cloud.cli("plan"), cloud.cli("sync"))]
+    for output in outputs:
+        assert output.count("globals task must run") == 1
+        assert "2 keys: amqp_ports, memcache_server_port" in output
+
+
+@pytest.mark.slow
 def test_value_from_a_file_is_literal_and_always_masked(cloud: Cloud) -> None:
     output = run_override(cloud, "set --from-file release=- --node 1 --sync", stdin="[CANARY\n")
     assert cloud.read(1)["release"] == "[CANARY"

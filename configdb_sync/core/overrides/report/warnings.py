@@ -41,6 +41,7 @@ CHANGED_LIST_HINT = (
     "compare the lists with `configdb-sync lookup KEY --node NODE --explain`. To clear this warning, give the rule a"
     " new value or reason"
 )
+_GLOBALS_MUST_RUN = "Fuel's globals task must run"
 _GLOBALS_HINT = "on the Fuel master, the deploy command runs this task for you"
 
 
@@ -111,13 +112,30 @@ def format_warnings(warnings: Mapping[OverrideWarning, Iterable[str]]) -> list[s
     The first warning of each kind precedes all others, so that a shortened list still shows every kind of problem.
     """
     node_ids: dict[tuple[WarningKind, str], dict[str, None]] = defaultdict(dict)
+    summaries = _summarize_globals_warnings(warnings)
     for warning, ids in warnings.items():
-        node_ids[warning.kind, warning.message] |= dict.fromkeys(ids)
+        node_ids[warning.kind, summaries.get(warning, warning.message)] |= dict.fromkeys(ids)
     lines_by_kind = defaultdict(list)
     for (kind, message), unique_ids in node_ids.items():
         lines_by_kind[kind].append(f"{message} ({format_node_ids(list(unique_ids))})" if unique_ids else message)
     groups = lines_by_kind.values()
     return [*(lines[0] for lines in groups), *(line for lines in groups for line in lines[1:])]
+
+
+def _summarize_globals_warnings(warnings: Iterable[OverrideWarning]) -> dict[OverrideWarning, str]:
+    """Return a shared message for the warnings that ask for the ``globals`` task and differ only in their cause."""
+    groups = defaultdict(list)
+    for warning in warnings:
+        if warning.kind in {WarningKind.GLOBALS_INPUT, WarningKind.GLOBALS_STALE}:
+            groups[warning.kind, warning.message.partition("; ")[2]].append(warning)
+    summaries = {}
+    for (kind, advice), group in groups.items():
+        keys = list(dict.fromkeys(format_key(warning.key) for warning in group))
+        cause = "it computes other keys from" if kind is WarningKind.GLOBALS_INPUT else "earlier overrides remain in"
+        if keys[1:]:
+            message = f"{_GLOBALS_MUST_RUN}: {cause} these {len(keys)} keys: {', '.join(keys)}; {advice}"
+            summaries |= dict.fromkeys(group, message)
+    return summaries
 
 
 def advise_forgetting(node_name: str) -> str:
@@ -277,7 +295,7 @@ def find_globals_input_warnings(
             changed_keys = [path for old, new in blocks for path in find_changed_paths(old, new, (key,))]
             derived_keys = select_affected_patterns(patterns, changed_keys, globals_keys)
         if changed_sources and derived_keys:
-            message = f"Fuel's globals task must run: it computes {', '.join(derived_keys)} from {key}"
+            message = f"{_GLOBALS_MUST_RUN}: it computes {', '.join(derived_keys)} from {key}"
             if changed_sources.isdisjoint(BASE_SOURCES):
                 message += (
                     f"; from Fuel 9.2 on, the task ignores {min(changed_sources)}, so override the key in a base file,"
@@ -302,7 +320,7 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
             yield OverrideWarning(WarningKind.HELD_BACK, rule.key, message, data_source=source)
     for copy in find_stale_copies(rendering.data.globals_copies, rendering.effective):
         message = (
-            f"Fuel's globals task must run: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
+            f"{_GLOBALS_MUST_RUN}: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
             f" of {format_key(copy.input_key)}; {_GLOBALS_HINT}"
         )
         sources = [

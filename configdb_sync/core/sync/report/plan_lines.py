@@ -4,9 +4,10 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from configdb_sync.basics.common.wording import format_count, group_by_line, sanitize_line
+from configdb_sync.basics.common.wording import format_count, sanitize_line
 from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.options.service_options import describe_ensure_change
+from configdb_sync.core.overrides.report import warnings
 from configdb_sync.core.overrides.report.warnings import OverrideWarning
 from configdb_sync.core.sync.diff import LeafChange, fold_subtrees
 from configdb_sync.core.sync.plan import DocumentChange, FileAction, NodePlan
@@ -90,8 +91,11 @@ def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[Ov
 
     Warnings about nodes come first and include the node IDs. Warnings about the environment follow.
     """
-    node_warnings = group_by_line((plan.node, warning.message) for plan in plans for warning in plan.warnings)
-    return [*node_warnings, *(warning.message for warning in environment_warnings)]
+    node_ids = defaultdict(list)
+    for plan in plans:
+        for warning in plan.warnings:
+            node_ids[warning].append(plan.node)
+    return [*warnings.format_warnings(node_ids), *(warning.message for warning in environment_warnings)]
 
 
 @dataclass
