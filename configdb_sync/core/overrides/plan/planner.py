@@ -154,11 +154,7 @@ class ChangePlanner(OverrideView):
         usage = measure_rules(current.rules)
         known_parts = [replace(item.rule, value={}) if item.rule.sent else item.rule for item in proposals]
         check_growth(usage, measure_rules([*other_rules, *known_parts]))
-        _check_ids_are_unique([*other_rules, *(proposal.rule for proposal in proposals)])
-        check_restored_rules(current.rules, other_rules, self.now)
-        for proposal in _select_new_values(proposals, current):
-            if not proposal.rule.sent:
-                check_proposal(proposal, self.inventory, self.storage.data_sources)
+        self._check_request(current, other_rules, proposals)
 
         # A requested rule is a target even if it is unchanged, because its state is reported.
         changed_rules = {*current.rules}.symmetric_difference(other_rules)
@@ -188,8 +184,10 @@ class ChangePlanner(OverrideView):
         check_growth(usage, measure_rules(rules))
         change = self.build_change(request, current, rules)
         is_changed = bool(change.added or change.removed or change.blocks or is_damaged)
-        rule_set = self._apply(change, current, secret_keys) if is_changed else current
-        held = HoldSummary() if is_damaged else None
+        rule_set, held = current, HoldSummary() if is_damaged else None
+        if is_changed:
+            rule_set = replace(current, sensitive_keys=(*current.sensitive_keys, *secret_keys))
+            rule_set = self._mask_copied_secrets(rule_set.apply(change))
         rule_set = replace(rule_set, unfinished=tuple(sorted(targets, key=str)))
         if concerns_holds and is_changed:
             hold_editor = self.build_hold_editor(rule_set, node_data)
@@ -217,6 +215,14 @@ class ChangePlanner(OverrideView):
         )
         return Plan(rule_set, stored_data, adoption, self._add_readers(result, nodes), held)
 
+    def _check_request(self, current: RuleSet, other_rules: Sequence[Rule], proposals: Sequence[Proposal]) -> None:
+        """Make the checks that need no node."""
+        _check_ids_are_unique([*other_rules, *(proposal.rule for proposal in proposals)])
+        check_restored_rules(current.rules, other_rules, self.now)
+        for proposal in _select_new_values(proposals, current):
+            if not proposal.rule.sent:
+                check_proposal(proposal, self.inventory, self.storage.data_sources)
+
     def _validate(
         self, proposals: Sequence[Proposal], current: RuleSet, node_data: Sequence[NodeData]
     ) -> tuple[list[Rule], set[KeyPath]]:
@@ -239,12 +245,13 @@ class ChangePlanner(OverrideView):
                 secret_keys |= validator.find_secret_keys(rule, members)
         return rules, secret_keys
 
-    def _apply(self, change: Change, current: RuleSet, secret_keys: Iterable[KeyPath]) -> RuleSet:
-        """Return the rules after a change, with the keys that must be masked from now on.
+    def _mask_copied_secrets(self, rule_set: RuleSet) -> RuleSet:
+        """Mark each key as sensitive to which the last change gives a copy of a secret.
 
-        They include a key that is given a copy of a secret, because most readers know only some nodes' secrets.
+        Most readers know the secrets of only some nodes, and would not recognize the copy. An adoption omits this step,
+        because a stage has no time to read all nodes from tuning-box.
         """
-        rule_set = replace(current, sensitive_keys=(*current.sensitive_keys, *secret_keys)).apply(change)
+        change = rule_set.history[-1]
         masker = self.add_all_secrets(self.storage.load_masker(self.base_masker, rule_set), rule_set, change.added)
         copies = {
             leaf.key
