@@ -3,7 +3,7 @@
 A dump can also be loaded into a ConfigDB that already contains override rules.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from contextlib import closing
 from itertools import chain
 from pathlib import Path
@@ -12,7 +12,7 @@ from configdb_sync.api.config import Config
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.tracking import track_replaced_files
 from configdb_sync.configdb.client import dump
-from configdb_sync.configdb.client.dump import DumpEntry, LoadResult
+from configdb_sync.configdb.client.dump import LoadResult
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.errors import SettingsError
 from configdb_sync.infrastructure.store.records import mark_records_restored
@@ -46,7 +46,6 @@ def load_dump(
     If ``environment_id`` is None, the ID stored in the dump is used. Errors from ``dump.open_dump`` and
     ``EnvironmentImport.load`` are propagated.
     """
-    dump_entries: Iterable[DumpEntry]
     manifest, dump_entries = dump.open_dump(directory, session.keyring)
     if environment_id is not None:
         manifest = dump.renumber_manifest(manifest, environment_id)
@@ -62,8 +61,8 @@ def load_dump(
         storage = OverrideStorage.open(client, manifest.env)
         inventory = session.load_inventory(client, manifest.env)
         storage.check_formats([(), *(node.levels for node in inventory.nodes), *inventory.vacant_levels])
-        dump_entries = chain(strip_rendered_blocks(storage, inventory, dump_entries), dump_entries)
+        all_entries = chain(strip_rendered_blocks(storage, inventory, dump_entries), dump_entries)
         try:
-            return manifest.env, importer.load(dump_entries, replace=True)
+            return manifest.env, importer.load(all_entries, replace=True)
         finally:
             track_replaced_files(session, manifest.env, list_replaced_files(inventory, importer.written_addresses))

@@ -10,19 +10,21 @@ import os
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import groupby
+from operator import attrgetter
 from pathlib import Path
 
 import msgspec
 
 from configdb_sync.basics.common import failpoints, formats, jsonvalues
-from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Document, Json, is_json_equal
 from configdb_sync.basics.common.names import LevelPath, format_level_path
 from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.common.staging import create_staging_directory
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.configdb.client.batch_reader import BatchReader
-from configdb_sync.configdb.client.changes import get_stored_format, read_document, require_environment
+from configdb_sync.configdb.client.changes import get_stored_format, require_environment
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, Component, DocumentAddress, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, SettingsError
@@ -162,24 +164,33 @@ class EnvironmentImport:
             if not replace:
                 self._check_no_conflicts(environment, documents)
         definitions = self._client.get_definitions(self._ensure_environment(environment), include_history=True)
+        definition_ids = {name: definition.id for name, definition in definitions.items()}
         written = unchanged = 0
-        for entry in documents:
-            definition_id = definitions[entry.data_source].id
-            address = DocumentAddress(self._manifest.env, entry.levels, entry.data_source, definition_id)
-            for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
-                if self._write_if_different(address, kind, document):
-                    written += 1
-                elif document:
-                    unchanged += 1
+        for address, kind, document, stored in self._pair_with_stored(documents, definition_ids):
+            if not is_json_equal(stored, document):
+                self._client.put_document(address.env, address.levels, address.definition, document, kind=kind)
+                self.written_addresses.add(address)
+                written += 1
+            elif document:
+                unchanged += 1
         return LoadResult(written, unchanged)
 
-    def _write_if_different(self, address: DocumentAddress, kind: str, document: dict[str, Json]) -> bool:
-        """Write a document, unless it is already stored. Return whether it was written."""
-        if is_json_equal(read_document(self._client, address, kind), document):
-            return False
-        self._client.put_document(address.env, address.levels, address.definition, document, kind=kind)
-        self.written_addresses.add(address)
-        return True
+    def _pair_with_stored(
+        self, entries: Iterable[DumpEntry], definition_ids: Mapping[str, int]
+    ) -> Iterator[tuple[DocumentAddress, str, Document, Document]]:
+        """Yield the address, the kind, and the dumped and the stored content of each document of these data sources."""
+        reader = BatchReader(self._client, self._manifest.env)
+        for levels, group in groupby(entries, attrgetter("levels")):
+            reader.fetch([levels])
+            for entry in (entry for entry in group if entry.data_source in definition_ids):
+                address = DocumentAddress(
+                    self._manifest.env, levels, entry.data_source, definition_ids[entry.data_source]
+                )
+                for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
+                    stored = reader.read(levels, address.definition, kind).document
+                    if stored_format := get_stored_format(entry.data_source, levels, kind):
+                        stored_format.check(stored)
+                    yield address, kind, document, stored
 
     def _check_levels_match(self, environment: StoredEnvironment) -> None:
         if not self._client.has_levels(environment, self._manifest.levels):
@@ -191,18 +202,14 @@ class EnvironmentImport:
 
     def _check_no_conflicts(self, environment: StoredEnvironment, documents: Iterable[DumpEntry]) -> None:
         definitions = self._client.get_definitions(environment, include_history=True)
-        for entry in documents:
-            definition = definitions.get(entry.data_source)
-            if definition is None:
-                continue
-            for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
-                stored_document, _ = self._client.get_with_etag(environment.id, entry.levels, definition.id, kind)
-                if stored_document and not is_json_equal(stored_document, document):
-                    raise LoadConflictError(
-                        f"{entry.data_source} at {format_level_path(entry.levels)} in environment {environment.id}"
-                        f" already has different {kind}; nothing was written",
-                        hint="pass `replace=True` to overwrite the stored documents",
-                    )
+        definition_ids = {name: definition.id for name, definition in definitions.items()}
+        for address, kind, document, stored in self._pair_with_stored(documents, definition_ids):
+            if stored and not is_json_equal(stored, document):
+                raise LoadConflictError(
+                    f"{address.data_source} at {format_level_path(address.levels)} in environment {environment.id}"
+                    f" already has different {kind}; nothing was written",
+                    hint="pass `replace=True` to overwrite the stored documents",
+                )
 
     def _ensure_environment(self, environment: StoredEnvironment | None) -> StoredEnvironment:
         """Create the environment and its components, or add the components that it lacks, and return it."""
@@ -315,9 +322,13 @@ class DumpFiles:
     """An iterable over the entries of a dump.
 
     The files are read one at a time, and are not cached. Iterating raises ``InvalidDumpError`` if a file is invalid.
+
+    Attributes:
+        has_overrides: Whether each entry has overrides, by innermost level and data source. ``open_dump`` fills it.
     """
 
     def __init__(self, paths: Sequence[Path], cipher: ColumnCipher) -> None:
+        self.has_overrides: dict[tuple[LevelPath, str], bool] = {}
         self._paths = paths
         self._cipher = cipher
 
@@ -342,14 +353,17 @@ def open_dump(directory: Path, keyring: Keyring | None = None) -> tuple[Manifest
     _check_file_names(directory, manifest)
     entries = DumpFiles([directory / name for name in sorted(manifest.files)], cipher)
     data_sources = {name for component in manifest.components for name in component.data_sources}
-    digests_by_document: dict[tuple[LevelPath, str], str] = {}
-    for entry in entries:
+    first_names: dict[tuple[LevelPath, str], str] = {}
+    for name, entry in zip(sorted(manifest.files), entries, strict=True):
         for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
             if stored_format := get_stored_format(entry.data_source, entry.levels, kind):
                 stored_format.check(document, f"the dump {directory}")
         # Two paths with the same last level refer to the same document.
-        digest = jsonvalues.hash_value([entry.values, entry.overrides])
-        if digests_by_document.setdefault((entry.levels[-1:], entry.data_source), digest) != digest:
+        identity = entry.levels[-1:], entry.data_source
+        entries.has_overrides[identity] = bool(entry.overrides)
+        first_name = first_names.setdefault(identity, name)
+        first = entry if first_name == name else _read_file(directory / first_name, cipher, DumpEntry)
+        if not (is_json_equal(first.values, entry.values) and is_json_equal(first.overrides, entry.overrides)):
             raise InvalidDumpError(
                 f"{directory} has two different files for {entry.data_source!r} at {format_level_path(entry.levels)}",
                 hint=f"delete one of the two files, and remove its entry from {MANIFEST_FILE}",

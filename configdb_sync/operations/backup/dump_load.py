@@ -4,15 +4,13 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, INTERNAL_DATA_SOURCES
-from configdb_sync.configdb.client.dump import DumpEntry
+from configdb_sync.configdb.client.dump import DumpEntry, DumpFiles
 from configdb_sync.configdb.client.model import DocumentAddress
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 
 
-def strip_rendered_blocks(
-    storage: OverrideStorage, inventory: Inventory, dump_entries: Iterable[DumpEntry]
-) -> Iterator[DumpEntry]:
+def strip_rendered_blocks(storage: OverrideStorage, inventory: Inventory, dump: DumpFiles) -> Iterator[DumpEntry]:
     """Yield extra dump entries that remove the override blocks left over from an environment's old rules.
 
     A sync renders rules into blocks in each node's overrides, and lists these blocks in a document called the node's
@@ -24,9 +22,7 @@ def strip_rendered_blocks(
     - The dump discards all rules. The blocks would then make every sync fail.
     """
     # A document is identified by its innermost level, ``levels[-1:]``, which is empty for the environment.
-    has_overrides_by_document = {
-        (entry.levels[-1:], entry.data_source): bool(entry.overrides) for entry in dump_entries
-    }
+    has_overrides_by_document = dump.has_overrides
     discards_rules = has_overrides_by_document.get(((), BOOKKEEPING_DATA_SOURCE)) is False
     client, environment_id = storage.client, storage.environment_id
     for levels in (*(node.levels for node in inventory.nodes), *inventory.vacant_levels):
