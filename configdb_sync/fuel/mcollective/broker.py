@@ -85,14 +85,13 @@ class BrokerConnection:
 
     def receive(self, timeout: float) -> Message | None:
         """Return the next message, or None if none arrives within ``timeout`` seconds. Raises ``BrokerLostError``."""
-        deadline = self._clock() + timeout
         # The socket was not being read before this call, so earlier time does not count against the heartbeat.
         started_at = self._clock()
         while True:
             message = self._inbox.pop()
             if message is not None:
                 return message
-            remaining = deadline - self._clock()
+            remaining = started_at + timeout - self._clock()
             try:
                 with self._translate_connection_errors("call"):
                     self._transport.poll(min(max(remaining, 0.0), _POLL_SECONDS))
@@ -195,7 +194,7 @@ class BrokerConnection:
             raise self._build_connection_lost_error(error.message, phase) from error
 
     def _build_connection_lost_error(self, reason: str, phase: str = "call") -> BrokerLostError:
-        broker_message = None
+        broker_message = ""
         if self._inbox.error is not None:
             # The broker sent its reason just before it closed the connection.
             broker_message = self._format_broker_error(self._inbox.error)
@@ -204,8 +203,7 @@ class BrokerConnection:
             f"lost the connection to broker {self.host}: {self._mask_secrets(reason)}",
             hint="see the broker's log",
             phase=phase,
-            broker_message=broker_message,
-            is_permanent=broker_message is not None and _PERMANENT_ERROR_PATTERN.search(broker_message) is not None,
+            is_permanent=_PERMANENT_ERROR_PATTERN.search(broker_message) is not None,
         )
 
     def _format_broker_error(self, broker_message: str) -> str:
@@ -309,9 +307,7 @@ class BrokerPool:
                     return connection
         if len(hosts) == 1:
             failure = errors_by_host[str(hosts[0])]
-            error_type = (
-                IncompatibleBrokerError if isinstance(failure, IncompatibleBrokerError) else BrokerUnreachableError
-            )
+            error_type = BrokerUnreachableError if candidate_indexes else IncompatibleBrokerError
             raise error_type(_append_attempt_count(failure.message, attempts), hint=failure.hint, phase=failure.phase)
         raise BrokerUnreachableError(
             _append_attempt_count(

@@ -3,7 +3,7 @@
 import logging
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Self
 
@@ -423,6 +423,4 @@ def _build_aborted_call_error(error: BrokerLostError, pending_ids: list[str], lo
         f"{error.message}; gave up after losing {connections_phrase} to the broker, with no reply from {node_count}"
         f" nodes: {format_names(pending_ids)}"
     )
-    return BrokerLostError(
-        message, hint=error.hint, phase="call", broker_message=error.broker_message, is_permanent=error.is_permanent
-    )
+    return replace(error, message=message, phase="call")

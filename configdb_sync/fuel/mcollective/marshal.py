@@ -203,12 +203,10 @@ class _MarshalReader:
         encodes a small integer directly: a positive value plus 5, or a negative value minus 5.
         """
         first_byte = int.from_bytes(self._read_exactly(1), signed=True)
-        if first_byte == 0:
-            return 0
         if abs(first_byte) > 4:
             return first_byte - 5 if first_byte > 0 else first_byte + 5
         value = int.from_bytes(self._read_exactly(abs(first_byte)), "little")
-        return value if first_byte > 0 else value - (1 << 8 * -first_byte)
+        return value if first_byte >= 0 else value - (1 << 8 * -first_byte)
 
     def _read_bignum(self) -> int:
         sign = chr(self._read_byte())

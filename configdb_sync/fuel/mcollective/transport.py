@@ -117,11 +117,9 @@ _MAX_INBOX_BYTES = 32 << 20
 class BrokerLostError(BusError):
     """An established connection failed or was closed by the broker.
 
-    ``broker_message`` is the broker's error message, if it sent one. ``is_permanent`` means that retrying would cause
-    the same error.
+    ``is_permanent`` means that retrying would cause the same error.
     """
 
-    broker_message: str | None = None
     is_permanent: bool = False
 
 
