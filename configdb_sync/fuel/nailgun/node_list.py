@@ -86,12 +86,11 @@ class NailgunNodeList:
         return {node.uid: node for node in self.nodes}
 
     @cached_property
-    def _by_fqdn(self) -> Mapping[str, tuple[NailgunNode, ...]]:
-        nodes_by_fqdn: dict[str, tuple[NailgunNode, ...]] = {}
+    def _by_fqdn(self) -> Mapping[str, Sequence[NailgunNode]]:
+        nodes_by_fqdn: dict[str, list[NailgunNode]] = {}
         for node in self.nodes:
             if node.fqdn is not None:
-                fqdn = node.fqdn.lower()
-                nodes_by_fqdn[fqdn] = (*nodes_by_fqdn.get(fqdn, ()), node)
+                nodes_by_fqdn.setdefault(node.fqdn.lower(), []).append(node)
         return nodes_by_fqdn
 
     @property

@@ -1,6 +1,7 @@
 """Detection of the changes that were saved in Fuel but not deployed. Nailgun itself lists only some of them."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
+from functools import cache
 
 from configdb_sync.fuel.nailgun import model, transactions
 from configdb_sync.fuel.nailgun.client import NailgunClient
@@ -18,8 +19,8 @@ class UndeployedChangeFinder:
     def __init__(self, client: NailgunClient) -> None:
         self._client = client
         # Cache the data of finished transactions. They never change, and `deploy` needs them before each batch.
-        self._uploaded_ids_by_transaction: dict[int, set[str]] = {}
-        self._common_data_by_transaction: dict[int, Mapping[str, str]] = {}
+        self._get_uploaded_ids = cache(self._fetch_uploaded_ids)
+        self._get_common_data = cache(lambda path: client.get_required(path, model.parse_common_data))
 
     def list_changes(self, env: int) -> tuple[UndeployedChange, ...]:
         """Return the changes that were saved in Fuel but have not been deployed.
@@ -76,28 +77,20 @@ class UndeployedChangeFinder:
         defaults = self._client.get_cluster_resource(env, resource, model.parse_deployment_data)
         current = model.digest_unlisted_keys(defaults.apply_custom_data(self._client.get_custom_data(env)).common)
         for transaction in self._find_last_uploads(env, node_ids):
-            if transaction.id not in self._common_data_by_transaction:
-                path = f"/api/transactions/{transaction.id}/deployment_info"
-                self._common_data_by_transaction[transaction.id] = self._client.get_required(
-                    path, model.parse_common_data
-                )
-            deployed = self._common_data_by_transaction[transaction.id]
+            deployed = self._get_common_data(f"/api/transactions/{transaction.id}/deployment_info")
             if keys := [key for key in deployed if deployed[key] != current.get(key)]:
                 yield UndeployedChange(f"deployment data ({', '.join(keys)})")
 
     def _find_last_uploads(self, env: int, node_ids: set[str]) -> Iterator[Transaction]:
         """Yield the transactions that last wrote Fuel's data to these nodes."""
-        history = list(self._client.list_recorded_transactions(env))
-        while node_ids and history:
-            if (transaction := history.pop()).is_real_deployment and not transaction.is_running:
-                if transaction.id not in self._uploaded_ids_by_transaction:
-                    path = (
-                        f"/api/transactions/{transaction.id}/deployment_history?tasks_names={','.join(_UPLOAD_TASKS)}"
-                    )
-                    runs = self._client.get(path, transactions.parse_task_runs) or ()
-                    self._uploaded_ids_by_transaction[transaction.id] = {
-                        run.node for run in runs if run.task in _UPLOAD_TASKS and run.status == TaskStatus.READY
-                    }
-                if node_ids & (uploaded_ids := self._uploaded_ids_by_transaction[transaction.id]):
-                    yield transaction
-                    node_ids = node_ids - uploaded_ids
+        for transaction in reversed(self._client.list_recorded_transactions(env)):
+            is_candidate = node_ids and transaction.is_real_deployment and not transaction.is_running
+            if is_candidate and (uploaded_ids := node_ids & self._get_uploaded_ids(transaction.id)):
+                yield transaction
+                node_ids = node_ids - uploaded_ids
+
+    def _fetch_uploaded_ids(self, transaction_id: int) -> set[str]:
+        """Return the nodes to which a transaction wrote Fuel's data."""
+        path = f"/api/transactions/{transaction_id}/deployment_history?tasks_names={','.join(_UPLOAD_TASKS)}"
+        runs = self._client.get(path, transactions.parse_task_runs) or ()
+        return {run.node for run in runs if run.task in _UPLOAD_TASKS and run.status == TaskStatus.READY}

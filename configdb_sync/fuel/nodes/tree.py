@@ -125,8 +125,8 @@ class _DirectoryStack:
     """The open directories from the root of the tree down to the current position of a walk."""
 
     def __init__(self, root_fd: int) -> None:
-        self._root_fd = root_fd
-        self._names_and_descriptors: list[tuple[str, int]] = []
+        self._names: list[str] = []
+        self._descriptors = [root_fd]
 
     def __enter__(self) -> _DirectoryStack:
         return self
@@ -136,27 +136,25 @@ class _DirectoryStack:
 
     @property
     def dir_fd(self) -> int:
-        if not self._names_and_descriptors:
-            return self._root_fd
-        _, descriptor = self._names_and_descriptors[-1]
-        return descriptor
+        return self._descriptors[-1]
 
     def build_path(self, name: str) -> str:
         """Return the absolute node path of ``name`` in the current directory."""
-        return "/" + "/".join([*(component for component, _ in self._names_and_descriptors), name])
+        return "/" + "/".join([*self._names, name])
 
     def push(self, name: str) -> None:
         """Open the subdirectory ``name`` and make it the current directory."""
-        self._names_and_descriptors.append((name, os.open(name, DIRECTORY_OPEN_FLAGS, dir_fd=self.dir_fd)))
+        self._descriptors.append(os.open(name, DIRECTORY_OPEN_FLAGS, dir_fd=self.dir_fd))
+        self._names.append(name)
 
     def pop(self) -> None:
         """Close the current directory and return to its parent. Does nothing at the root."""
-        if self._names_and_descriptors:
-            _, descriptor = self._names_and_descriptors.pop()
-            os.close(descriptor)
+        if self._names:
+            self._names.pop()
+            os.close(self._descriptors.pop())
 
     def reset(self) -> None:
-        while self._names_and_descriptors:
+        while self._names:
             self.pop()
 
 
@@ -216,10 +214,7 @@ def _read_flattened_link(resolved: ResolvedPath) -> str | None:
         content = os.read(descriptor, _MAX_LINK_TEXT_BYTES + 1)
     finally:
         os.close(descriptor)
-    try:
-        text = content.decode("utf-8")
-    except UnicodeDecodeError:
-        return None
+    text = content.decode("utf-8", "replace")  # The pattern rejects the replacement character.
     if len(content) > _MAX_LINK_TEXT_BYTES or not _LINK_TEXT_PATTERN.fullmatch(text):
         return None
     return posixpath.join(posixpath.dirname(resolved.target), text)

@@ -397,7 +397,8 @@ def load_plugin_layers(
 
     ``staged`` is true if the caller is one of the plugin's stages in a deployment. It determines the order:
 
-    - In a stage, the environment's settings file comes first, because the deployment uses that file.
+    - In a stage, Nailgun is asked only if the environment's settings file has none, because the deployment uses that
+      file.
     - Otherwise, the settings from Nailgun come first, because they may be newer than the file. They are omitted if
       Nailgun is unreachable.
 
@@ -415,9 +416,7 @@ def load_plugin_layers(
     if fetch_from_nailgun is not None and not (staged and file_layers):
         fetched_section = fetch_from_nailgun([*file_layers, *default_layers])
         nailgun_layers = [] if fetched_section is None else [_build_section_layer(fetched_section, master_ip)]
-    return (
-        (*file_layers, *nailgun_layers, *default_layers) if staged else (*nailgun_layers, *file_layers, *default_layers)
-    )
+    return (*nailgun_layers, *file_layers, *default_layers)
 
 
 def add_client_credentials(settings: Settings, master: Master, plugin_layers: Sequence[SettingsLayer]) -> Settings:

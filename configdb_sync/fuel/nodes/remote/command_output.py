@@ -13,6 +13,7 @@ import re
 import zlib
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
+from itertools import batched
 
 from configdb_sync.basics.common.redaction import redact_ruby_strings
 from configdb_sync.errors import NodeFileError
@@ -426,11 +427,9 @@ def plan_next_chunks(downloads: Iterable[ChunkedDownload]) -> list[FileChunk]:
     return chunks
 
 
-def split_chunk_output(stdout: bytes, chunk_count: int) -> list[list[bytes]]:
+def split_chunk_output(stdout: bytes, chunk_count: int) -> list[tuple[bytes, ...]]:
     """Split the output of ``chunks.sh`` into the lines for each of ``chunk_count`` chunks. Raises ``OutputError``."""
     lines = stdout.split(b"\n")
     if len(lines) != chunk_count * _LINES_PER_CHUNK + 1:
         raise OutputError("the output does not contain the requested number of file chunks")
-    return [
-        lines[start : start + _LINES_PER_CHUNK] for start in range(0, chunk_count * _LINES_PER_CHUNK, _LINES_PER_CHUNK)
-    ]
+    return list(batched(lines[:-1], _LINES_PER_CHUNK, strict=True))
