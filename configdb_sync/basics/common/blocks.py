@@ -12,7 +12,7 @@ import threading
 import zlib
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager
 from contextvars import ContextVar
 from functools import wraps
 from operator import is_, itemgetter
@@ -181,14 +181,9 @@ class LargeBlockCache:
         self._entries: dict[Hashable, list[tuple[Sequence[Json], Any]]] = defaultdict(list)
         self._lock = threading.RLock()
 
-    @contextmanager
-    def activate(self) -> Iterator[None]:
+    def activate(self) -> AbstractContextManager[object]:
         """Enable this cache in the calling thread for the duration of the ``with`` statement."""
-        token = _ACTIVE_CACHE.set(self)
-        try:
-            yield
-        finally:
-            _ACTIVE_CACHE.reset(token)
+        return _ACTIVE_CACHE.set(self)
 
     def compute[T](self, function: Callable[..., T], inputs: Sequence[Json]) -> T:
         """Return ``function(*inputs)``, reusing a cached result for the same inputs or shallow copies of them."""

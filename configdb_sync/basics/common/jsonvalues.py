@@ -68,7 +68,7 @@ def _reject_nan_and_infinity(text: str) -> float:
 
 def _parse_finite_float(text: str) -> float:
     number = float(text)
-    if number in {float("inf"), float("-inf")}:
+    if math.isinf(number):
         raise ValueError("a number is out of range")
     return number
 

@@ -16,7 +16,7 @@ from operator import itemgetter
 from cachetools import LRUCache
 
 from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS
-from configdb_sync.basics.common.jsonvalues import Json, dumps, dumps_canonical
+from configdb_sync.basics.common.jsonvalues import Json, dumps, dumps_canonical, hash_value
 from configdb_sync.basics.common.yaml_input import Position
 from configdb_sync.basics.hiera.builder import Anchor, Value, parse_yaml
 from configdb_sync.basics.hiera.errors import UnreadableDocumentError, build_document_error, format_error_path
@@ -295,7 +295,7 @@ def hash_anchor(anchor: Anchor) -> str:
         value_and_marks = to_json(anchor.value) if anchor.has_ruby_types else (anchor.value, None)
     except KeyCollisionError:
         raise _build_collision_error("inside a YAML anchor (&name), the same key also appears") from None
-    return hashlib.sha256(dumps_canonical(list(value_and_marks)).encode("ascii")).hexdigest()
+    return hash_value(value_and_marks)
 
 
 def _build_key_entries(values: Mapping[str, Value], *, has_ruby_types: bool) -> tuple[KeyEntry, ...]:

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, dumps_canonical
+from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, dumps_canonical, iter_scalars
 from configdb_sync.basics.common.masking import MIN_COPY_LENGTH, contains_mask, is_secret_path
 from configdb_sync.basics.common.secret_patterns import is_distinctive, is_secret_name, list_spellings
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -106,11 +106,5 @@ def _iter_key_leaves(document: Document, key: KeyPath) -> Iterator[Leaf]:
 
 
 def _collect_texts(leaves: Iterable[Leaf]) -> set[str]:
-    def iter_texts(value: Json) -> Iterator[str]:
-        if isinstance(value, dict | list):
-            for child in value.values() if isinstance(value, dict) else value:
-                yield from iter_texts(child)
-        else:
-            yield str(value)
 
-    return {text for _, leaf in leaves for text in iter_texts(json.loads(leaf))}
+    return {str(scalar) for _, leaf in leaves for _, scalar in iter_scalars(json.loads(leaf))}

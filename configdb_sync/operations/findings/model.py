@@ -1,6 +1,5 @@
 """The data model for findings, shared by the store, the command line and the status API."""
 
-import hashlib
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from datetime import datetime
@@ -10,7 +9,7 @@ import msgspec
 
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
-from configdb_sync.basics.common.jsonvalues import dumps_canonical
+from configdb_sync.basics.common.jsonvalues import hash_value
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.wording import format_names, format_node_ids
 from configdb_sync.core.overrides.model.holds import FAILURE_HINT
@@ -173,7 +172,7 @@ class Finding(msgspec.Struct, frozen=True):
         if self.kind is FindingKind.VALUE_FAILED:
             # The store adds --env to commands in the text. Do the same here, so that a stored finding keeps its ID.
             id_fields.append(add_environment(self.text, self.environment))
-        return hashlib.sha256(dumps_canonical(id_fields).encode("ascii")).hexdigest()[:32]
+        return hash_value(id_fields)[:32]
 
 
 class StoredFinding(Finding, frozen=True, kw_only=True):

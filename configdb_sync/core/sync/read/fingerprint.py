@@ -18,7 +18,7 @@ from configdb_sync.basics.common.jsonvalues import (
     Serializable,
     compress_json,
     decompress_json,
-    dumps_canonical,
+    hash_value,
 )
 from configdb_sync.basics.common.package import __version__
 from configdb_sync.configdb.client.model import Etags
@@ -82,17 +82,12 @@ def compute_files_digest(
     """
     if snapshot.errors:
         return None
-    settings: Serializable = [
-        __version__,
-        nailgun_entry,
-        [list(level) for level in levels],
-        list(data_sources),
-    ]
+    settings: Serializable = [__version__, nailgun_entry, levels, data_sources]
     digest_and_target_by_path = {path: [file.sha256, file.target] for path, file in snapshot.files.items()}
     inputs: list[Serializable] = [settings, records_digest, digest_and_target_by_path, sorted(snapshot.option_types)]
     if snapshot.hiera_yaml is not None:
         inputs.append(hashlib.sha256(snapshot.hiera_yaml).hexdigest())
-    return hashlib.sha256(dumps_canonical(inputs).encode("ascii")).hexdigest()
+    return hash_value(inputs)
 
 
 def compute_state_digest(files_digest: str, etags_by_depth: Sequence[Mapping[int, Etags]]) -> str:
@@ -108,4 +103,4 @@ def compute_state_digest(files_digest: str, etags_by_depth: Sequence[Mapping[int
         }
         for level_etags in etags_by_depth
     ]
-    return hashlib.sha256(dumps_canonical([files_digest, level_digests]).encode("ascii")).hexdigest()
+    return hash_value([files_digest, level_digests])

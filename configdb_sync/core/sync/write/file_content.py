@@ -47,7 +47,7 @@ def prepare_write(decision: Decision, inherited_marks: Mapping[str, Json]) -> Pr
         DocumentError: Hiera's Ruby YAML parser would be unable to read the new data.
     """
     source, action = decision.source, decision.file_action
-    old_digest = None if source.file is None else source.file.sha256
+    old_digest = source.file_digest
     old_texts = {} if source.file is None or source.record is None else dict(source.record.original_texts)
     if action is FileAction.REPLACE and source.document is not None and source.document.marker is None:
         old_texts = drop_outdated_texts(old_texts, source.file_values, decision.node_values.values_in_file)
