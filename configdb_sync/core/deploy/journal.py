@@ -74,13 +74,6 @@ class JournalEntry:
     unrestored: Mapping[str, frozenset[ServiceOption]] = field(default_factory=dict)
 
     @property
-    def open_transaction(self) -> OpenBatch | None:
-        """The unfinished batch if it runs Fuel tasks, otherwise None."""
-        if self.open_batch is None or self.open_batch.batch.is_direct:
-            return None
-        return self.open_batch
-
-    @property
     def changing_batch(self) -> OpenBatch | None:
         """The unfinished batch, or None if there is none or it is a noop run, which does not change any service."""
         if self.open_batch is None or self.open_batch.is_noop:
@@ -149,7 +142,9 @@ class RolloutJournal:
 
     def load(self) -> JournalEntry:
         """Return the entry. Raises ``DamagedStateError``."""
-        return self.database.read(lambda connection: self._decode(connection.scalar(self._query)))
+        return self.database.read(
+            lambda connection: self._decode(connection.scalar(_select_entry(self.environment_id)))
+        )
 
     def find_own_transaction(self) -> tuple[int, list[str]] | None:
         """Return the data needed to identify the Nailgun transaction of the unfinished batch.
@@ -178,15 +173,11 @@ class RolloutJournal:
         """Store ``new``, unless the journal has changed since ``old`` was loaded. The rollout lock is not required."""
 
         def compare_and_store(connection: sa.Connection) -> None:
-            if self._decode(connection.scalar(self._query.with_for_update())) == old:
+            if self._decode(connection.scalar(_select_entry(self.environment_id).with_for_update())) == old:
                 self._store(connection, new)
 
         if new != old:
             self.database.write(compare_and_store)
-
-    @property
-    def _query(self) -> sa.Select[Any]:
-        return _select_entry(self.environment_id)
 
     def _decode(self, body: bytes | None) -> JournalEntry:
         if body is None:

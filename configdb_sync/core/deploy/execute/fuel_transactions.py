@@ -123,7 +123,8 @@ class FuelTransactions:
     def find_conditions(self) -> dict[str, NodeCondition]:
         """Return the status of each node according to Nailgun and the rollout journal, by node ID."""
         entry = self.journal.load()
-        open_ids = entry.open_transaction.batch.keys if entry.open_transaction else {}
+        # These nodes may be running the tasks of our own transaction.
+        open_ids = entry.open_batch.batch.keys if entry.open_batch and not entry.open_batch.batch.is_direct else {}
         unchecked_ids = {*entry.unrestored, *(entry.changing_batch.batch.keys if entry.changing_batch else ())}
         erased_ids = ErasedNodeStore(self.journal.database, self.environment_id).load()
         return {

@@ -200,10 +200,9 @@ def _summarize(report: RolloutReport) -> str:
 
 
 def _summarize_finished_batches(report: RolloutReport) -> str:
+    outcome = f"Deployed {format_node_ids(report.deployed_ids)}" if report.deployed_ids else "Nothing was deployed"
     if report.exit_code is not ExitCode.OK:
-        outcome = f"Deployed {format_node_ids(report.deployed_ids)}" if report.deployed_ids else "Nothing was deployed"
         return f"{outcome}. The held values were skipped."
     if not report.deployed_ids:
         return "No task had to run."
-    outcome = f"Deployed {format_node_ids(report.deployed_ids)}"
     return f"{outcome}, but not everything could be checked." if report.has_unchecked else f"{outcome}."
