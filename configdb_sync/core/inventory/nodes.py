@@ -114,15 +114,10 @@ def select_nodes(nodes: Sequence[Node], names: Iterable[str] = (), roles: Iterab
     return list(dict.fromkeys(selected_nodes) or nodes)
 
 
-def list_roles(nodes: Iterable[Node]) -> list[str]:
-    """Return the sorted roles of nodes, without the prefix ``primary-``."""
-    return sorted({name.removeprefix("primary-") for node in nodes for name in node.roles})
-
-
 def _find_by_role(role: str, nodes: Sequence[Node]) -> list[Node]:
     matches = [node for node in nodes if node.has_role(role)]
     if not matches:
-        roles = list_roles(nodes)
+        roles = sorted({name.removeprefix("primary-") for node in nodes for name in node.roles})
         hint = f"{suggest_names(role, roles)}known roles: {', '.join(roles) or 'none'}"
         if any(node.id == role or node.has_name(role) for node in nodes):
             hint = f"that name is a node; use `node={role}`"

@@ -27,17 +27,15 @@ class Deadline:
     A step starts only if it is expected to finish with enough time left for the report. Its duration is estimated as
     ``_SAFETY_FACTOR`` times the longest earlier step of the same kind.
 
-    ``guards`` are callbacks that run before each step. They can raise an error to stop the sync, for example if the
+    *Guards* are callbacks that run before each step. They can raise an error to stop the sync, for example if the
     lock is lost.
     """
 
-    def __init__(
-        self, clock: Clock, limit_seconds: float | None = None, guards: tuple[Callable[[], None], ...] = ()
-    ) -> None:
+    def __init__(self, clock: Clock, limit_seconds: float | None = None) -> None:
         self._clock = clock
         self._expires_at = math.inf if limit_seconds is None else clock.monotonic() + limit_seconds
         self._limit = limit_seconds
-        self._guards = guards
+        self._guards: tuple[Callable[[], None], ...] = ()
         self._longest_step_seconds: dict[str, float] = {}
         self._lock = threading.Lock()
 
@@ -49,8 +47,9 @@ class Deadline:
 
     def with_guard(self, guard: Callable[[], None]) -> Deadline:
         """Return a deadline with the same expiry time and an additional guard."""
-        deadline = Deadline(self._clock, None, (*self._guards, guard))
+        deadline = Deadline(self._clock)
         deadline._expires_at, deadline._limit = self._expires_at, self._limit
+        deadline._guards = (*self._guards, guard)
         return deadline
 
     @property

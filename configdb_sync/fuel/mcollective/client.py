@@ -73,7 +73,20 @@ class BusRpc(Rpc):
             if id(data) not in body_cache:
                 body_cache[id(data)] = envelope.build_rpc_request(agent, action, caller, data)
         bodies = {identity: body_cache[id(data)] for identity, data in requests.items()}
-        return self._prepare_call(agent, bodies, timeout)
+
+        # Validate every identity and request size now, although the call itself is performed lazily.
+        max_bytes = self._settings.limits.request_bytes
+        for identity, body in bodies.items():
+            self._settings.route_to_node(identity, "")  # raises for an invalid identity
+            request_bytes = len(body) * 4 // 3 if self._settings.base64 else len(body)
+            if request_bytes > max_bytes:
+                raise MarshalError(
+                    f"the request is {request_bytes} bytes, which exceeds the limit of {max_bytes}", node=identity
+                )
+        nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
+        reply_filter = _ReplyFilter(self._settings, bodies, self._history)
+        sign = lru_cache(maxsize=1)(self._build_signed_message)  # Most nodes get the same request.
+        return self._iter_outcomes(_Call(agent, bodies, timeout, nodes, reply_filter, sign))
 
     def discover(self, *, timeout: float, expected: Collection[str] = ()) -> list[str]:
         """Return the identities of the nodes that reply to a ping; see ``Rpc.discover``."""
@@ -112,21 +125,6 @@ class BusRpc(Rpc):
             if reply is not None and not envelope.is_pong(reply.body):
                 reply_filter.responders.discard(reply.sender)
                 _log.debug(_DISCARDED, "unreadable")
-
-    def _prepare_call(self, agent: str, bodies: Mapping[str, bytes], timeout: float) -> Iterator[Outcome]:
-        """Validate every identity and request size now, and return an iterator that performs the call lazily."""
-        max_bytes = self._settings.limits.request_bytes
-        for identity, body in bodies.items():
-            self._settings.route_to_node(identity, "")  # raises for an invalid identity
-            request_bytes = len(body) * 4 // 3 if self._settings.base64 else len(body)
-            if request_bytes > max_bytes:
-                raise MarshalError(
-                    f"the request is {request_bytes} bytes, which exceeds the limit of {max_bytes}", node=identity
-                )
-        nodes = NodeQueue(bodies, self._settings.limits.window, timeout)
-        reply_filter = _ReplyFilter(self._settings, bodies, self._history)
-        sign = lru_cache(maxsize=1)(self._build_signed_message)  # Most nodes get the same request.
-        return self._iter_outcomes(_Call(agent, bodies, timeout, nodes, reply_filter, sign))
 
     def _iter_outcomes(self, call: _Call) -> Iterator[Outcome]:
         """Perform the call and yield each node's outcome, reconnecting if the connection is lost."""

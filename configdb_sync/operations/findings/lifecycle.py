@@ -66,12 +66,11 @@ def record_sync(run: Run, report: Report, load_reader_map: Callable[[], ReaderMa
     ``load_reader_map`` is called only if a task has erased an override.
     """
     environment_id, options = report.environment, run.options
-    nodes: dict[str, NodeReport] = {}
-    if can_evaluate_nodes(run):
-        nodes = {node.plan.node: node for node in report.nodes if not node.plan.is_skipped}
+    is_reliable = can_evaluate_nodes(run)
+    nodes = {node.plan.node: node for node in report.nodes if is_reliable and not node.plan.is_skipped}
     store = FindingStore(run.database, run.clock)
     record_removed_nodes(store, environment_id, report.removed_ids)
-    if can_evaluate_nodes(run):
+    if is_reliable:
         plans = [node.plan for node in report.nodes]
         _record_installations(store, environment_id, plans)
         _record_skipped_nodes(store, environment_id, plans, report.missing_ids)
@@ -87,7 +86,7 @@ def record_sync(run: Run, report: Report, load_reader_map: Callable[[], ReaderMa
         *find_undecided(environment_id, (node.plan for node in nodes.values()), unsafe_digest),
         *find_uploaded_edits(environment_id, nodes.values()),
     ]
-    if report.is_outage and can_evaluate_nodes(run):
+    if report.is_outage and is_reliable:
         findings.append(build_outage_finding(environment_id, (node.plan for node in report.nodes)))
     if options.stage is not None:
         record_plugin_state(store, environment_id, is_at_risk=False)

@@ -12,7 +12,6 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
-from typing import Any
 
 from configdb_sync.basics.common.blocks import LargeBlockCache
 from configdb_sync.basics.common.clock import Clock
@@ -204,7 +203,12 @@ class Watch:
         if overrides is None or has_outage:
             watch_round = replace(watch_round, text=findings[0].text)
         else:
-            watch_round = replace(watch_round, last_completed=now, **self._count_nodes_and_overrides(overrides))
+            rules = [rule for rule in overrides.rules if not rule.is_expired(now)]
+            expiring = sum(rule.is_expired(now + self.limits.expiry_window) for rule in rules)
+            watch_round = replace(
+                watch_round, last_completed=now, nodes=len(nodes), overrides=len(rules), expiring=expiring
+            )
+
         return replace(self._save_round(watch_round, exit_code), overwritten_ids=plan_findings.overwritten_ids)
 
     @property
@@ -284,15 +288,6 @@ class Watch:
         stored_round = self._store.read_rounds()[watch_round.environment]
         open_findings = tuple(self._store.list_open(watch_round.environment))
         return WatchResult(stored_round, open_findings, exit_code, has_plan=watch_round.last_completed is not None)
-
-    def _count_nodes_and_overrides(self, overrides: OverrideFindings) -> dict[str, Any]:
-        now = self.clock.now()
-        active_rules = [rule for rule in overrides.rules if not rule.is_expired(now)]
-        return {
-            "nodes": len(overrides.plan.nodes),
-            "overrides": len(active_rules),
-            "expiring": sum(rule.is_expired(now + self.limits.expiry_window) for rule in active_rules),
-        }
 
 
 def _describe_run(run: StoredRun) -> str:

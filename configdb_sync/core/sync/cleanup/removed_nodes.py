@@ -184,9 +184,7 @@ class RemovedNodeCleaner:
     def forget(self, node_names: Sequence[str] = (), *, remove_overrides: bool) -> ForgetResult:
         """Delete the data of removed nodes. Nodes with overrides are kept unless ``remove_overrides`` is true."""
         result = self.find(node_names)
-        skipped_ids = []
-        if not remove_overrides:
-            skipped_ids = [removed.node.id for removed in result.nodes if removed.has_overrides]
+        skipped_ids = [removed.node.id for removed in result.nodes if removed.has_overrides and not remove_overrides]
         # A general cleanup may skip nodes, but skipping an explicitly requested node is an error.
         if node_names and skipped_ids:
             raise SettingsError(
@@ -395,7 +393,7 @@ class RemovedNodeCleaner:
                 raise ConcurrentChangeError(
                     f"the {kind} were changed concurrently and were not removed", hint="run the command again"
                 )
-            return _select_keys(stored, document.retained_keys if kind == VALUES else ())
+            return {key: value for key, value in stored.items() if kind == VALUES and key in document.retained_keys}
 
         self._editor.check_writable(document.data_source)
         changes.update_document(
@@ -432,7 +430,3 @@ def _find_overridable_keys(records: Collection[Record], values: Document, overri
     if not readable_records:
         return {*values, *overrides} if records else set(overrides)
     return {key for record in readable_records for key in (*record.overridden, *record.ambiguous_keys)}
-
-
-def _select_keys(document: Document, keys: Collection[str]) -> dict[str, Json]:
-    return {key: value for key, value in document.items() if key in keys}

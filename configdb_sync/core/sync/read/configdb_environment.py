@@ -335,17 +335,15 @@ class RemoteEnvironment:
         ``check_created`` raises the saved error when the sync tries to upload to the missing data source.
         """
         with self._lock:
-            missing_sources = [
-                name for name in data_sources if name not in self._definitions and name not in self._creation_errors
-            ]
-            missing_sources = [name for name in missing_sources if self._is_valid_name(name)]
+            tried_names = {*self._definitions, *self._creation_errors}
+            missing_sources = [name for name in data_sources if name not in tried_names and self._is_valid_name(name)]
             if self._environment is None:
                 self._create_environment(missing_sources)
             elif len(self._environment.levels) < len(self._level_names):
                 self._environment = self._client.extend_levels(self._environment, self._level_names)
             if self.bookkeeping_id is None and not self._bookkeeping_unsupported:
                 self._add_bookkeeping_component(self._get_environment())
-            if missing_sources and any(name not in self._definitions for name in missing_sources):
+            if any(name not in self._definitions for name in missing_sources):
                 self._add_data_sources(self._get_environment(), missing_sources)
             self._store_level_templates()
             self.store_secret_fields()

@@ -241,8 +241,7 @@ def get_run_exit_code(problems: Sequence[ConfigDBSyncError], *, successful_nodes
     for error_class, code in _EXIT_PRIORITY:
         if any(isinstance(problem, error_class) for problem in problems):
             return code
-    mismatch_errors = [problem for problem in problems if isinstance(problem, EnvironmentMismatchError)]
-    if mismatch_errors and len(mismatch_errors) == len(problems) and not successful_nodes:
+    if not successful_nodes and all(isinstance(problem, EnvironmentMismatchError) for problem in problems):
         return ExitCode.ENVIRONMENT
     if all(isinstance(problem, UnsafeError) for problem in problems):
         return ExitCode.UNSAFE

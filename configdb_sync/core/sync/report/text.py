@@ -137,8 +137,10 @@ def _render_nodes(
             own_notes = (note for note in collect_notes(plan) if note not in shared_notes)
             lines += [Note(f"  note: {sanitize_line(note)}") for note in own_notes]
             if lines:
-                yield from ("", _format_node_heading(plan), *lines)
-    yield from _render_unchanged_nodes([plan for plan in plans if _is_unchanged(plan, shared_notes)])
+                yield from ("", sanitize_line(f"node {plan.node}{f' ({plan.fqdn})' if plan.fqdn else ''}"), *lines)
+    if unchanged_ids := [plan.node for plan in plans if _is_unchanged(plan, shared_notes)]:
+        yield ""
+        yield f"Nothing to do on {format_count(len(unchanged_ids), 'node')}: {format_names(unchanged_ids)}"
     yield from map(Note, _render_section("Notes:", append_node_ids(shared_notes)))
 
 
@@ -201,10 +203,6 @@ def _is_unchanged(plan: NodePlan, shared_notes: Collection[str]) -> bool:
     return all(note in shared_notes for note in collect_notes(plan))
 
 
-def _format_node_heading(plan: NodePlan) -> str:
-    return sanitize_line(f"node {plan.node} ({plan.fqdn})" if plan.fqdn else f"node {plan.node}")
-
-
 def _render_document_change(
     change: DocumentChange, upload_verb: str, write_verbs: Mapping[FileAction, str]
 ) -> Iterator[str]:
@@ -224,12 +222,6 @@ def _render_change_groups(groups: Iterable[ChangeGroup]) -> Iterator[str]:
 
 def _format_grouped_change(text: str, node_ids: Sequence[str]) -> str:
     return f"{text} ({format_node_ids(node_ids)})" if node_ids else text
-
-
-def _render_unchanged_nodes(plans: Sequence[NodePlan]) -> Iterator[str]:
-    if plans:
-        yield ""
-        yield f"Nothing to do on {format_count(len(plans), 'node')}: {format_names([node.node for node in plans])}"
 
 
 def _format_problem_count(problems: Sequence[ConfigDBSyncError]) -> str:
