@@ -106,5 +106,4 @@ def _iter_key_leaves(document: Document, key: KeyPath) -> Iterator[Leaf]:
 
 
 def _collect_texts(leaves: Iterable[Leaf]) -> set[str]:
-
     return {str(scalar) for _, leaf in leaves for _, scalar in iter_scalars(json.loads(leaf))}
