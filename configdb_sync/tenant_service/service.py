@@ -21,8 +21,6 @@ from configdb_sync.infrastructure.http.listen_address import ListenAddress, pars
 from configdb_sync.infrastructure.http.session import RetryPolicy
 from configdb_sync.infrastructure.keystone import clouds
 from configdb_sync.infrastructure.keystone.passwords import log_in, revoke
-from configdb_sync.infrastructure.policy.enforcer import Policy
-from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.database import close_all_databases
 from configdb_sync.infrastructure.store.engine import is_postgresql_url, with_application_name
 from configdb_sync.infrastructure.web.access import Access, OpenAccess, TokenAccess
@@ -67,7 +65,6 @@ class TenantServiceOptions(ServiceOptions):
     admin: str = "127.0.0.1:8083"
     public: str | None = None
     admin_role: str = "admin"
-    read_role: str | None = None
     tenant_tokens: bool = False
     public_cloud: str | None = None
     retention: float = DEFAULT_RETENTION_DAYS
@@ -102,16 +99,9 @@ class TenantService:
         # Each worker creates these objects again. Creating them here detects invalid credentials and policies before
         # the workers are forked.
         self.create_admin_access()
-        self.create_policy()
+        options.create_policy(session, options.admin_role)
         with closing(session.open_registry(connections=1)) as registry:
             self.create_public_access(registry)
-
-    def create_policy(self) -> Policy:
-        """Load the policy that both endpoints enforce."""
-        options = self.options
-        return Policy(
-            self.session.clock, build_default_rules(options.admin_role, options.read_role), options.policy_file
-        )
 
     def create_driver_chain(
         self, registry: Registry, client: LazyClient, on_failure: Callable[[str], None]
@@ -279,7 +269,7 @@ def _open_application(
     if options.usage_log is not None:
         open_usage_log(options.usage_log)
     context = service.create_context(database_url, metrics_directory)
-    policy = service.create_policy()
+    policy = options.create_policy(service.session, options.admin_role)
 
     def create_endpoint(access: Access, *, public: bool) -> TenantsApplication:
         endpoint_context = context if public else service.add_status_page(context, access)

@@ -1,8 +1,8 @@
 """Run the built-in ConfigDB as a network service."""
 
 import functools
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
@@ -12,13 +12,14 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.private_files import read_private_file
 from configdb_sync.configdb.server import app
 from configdb_sync.configdb.server.messages import ServerLimits
+from configdb_sync.configdb.server.schema import open_configdb
 from configdb_sync.errors import ConfigDBSyncError, SettingsError
 from configdb_sync.infrastructure.http.listen_address import ListenAddress, parse_listen_address
 from configdb_sync.infrastructure.keystone import clouds, passwords
 from configdb_sync.infrastructure.policy.enforcer import Policy
 from configdb_sync.infrastructure.policy.rules import build_default_rules
 from configdb_sync.infrastructure.store.bootstrap import open_store
-from configdb_sync.infrastructure.store.database import Database
+from configdb_sync.infrastructure.store.database import Database, close_all_databases
 from configdb_sync.infrastructure.store.engine import is_postgresql_url, parse_database_url, with_application_name
 from configdb_sync.infrastructure.store.sqlite_files import has_database
 from configdb_sync.infrastructure.web.access import Access, MetricsAccess, OpenAccess, TokenAccess
@@ -26,7 +27,7 @@ from configdb_sync.infrastructure.web.bulkhead import Bulkhead
 from configdb_sync.infrastructure.web.keystone_access import KeystoneAccess
 from configdb_sync.infrastructure.web.password_access import PasswordAccess
 from configdb_sync.infrastructure.web.rate_limits import limit_invalid_tokens
-from configdb_sync.infrastructure.web.service import TransportOptions
+from configdb_sync.infrastructure.web.service import TransportOptions, check_exposure, run_service
 from configdb_sync.operations.services import peers
 from configdb_sync.operations.status.gauges import render_gauges
 
@@ -50,6 +51,11 @@ class ServiceOptions(TransportOptions):
     operator_projects: str = "admin,services"
     policy_file: Path | None = None
     refused_rate: float = 10
+    read_role: str | None = None
+
+    def create_policy(self, session: Session, operator_role: str) -> Policy:
+        """Load the policy that the service enforces. Raises ``SettingsError`` if it is invalid."""
+        return Policy(session.clock, build_default_rules(operator_role, self.read_role), self.policy_file)
 
     def create_keystone_bulkhead(self, session: Session) -> Bulkhead:
         """Create a ``Bulkhead``, which limits how many of an endpoint's threads may call Keystone concurrently.
@@ -107,7 +113,6 @@ class ConfigDBServerOptions(ServiceOptions):
 
     listen: str = "127.0.0.1:8082"
     write_role: str = "admin"
-    read_role: str | None = None
     body_limit: int = 64
     versions: int = 30
 
@@ -121,34 +126,9 @@ def run_configdb_server(
     None unless token authentication is used. Raises ``SettingsError`` or ``StateError`` if the server cannot start.
     """
     token_path = (options.token_file or session.state.token_file) if options.auth == "token" else None
-
-    def announce(url: str) -> None:
-        peers.warn_about_differences(session.configdb_database_url)
-        on_ready(url, token_path)
-
-    app.serve(_build_server_settings(session, options, is_serving=True), announce)
-
-
-def check_configdb_server(session: Session, options: Mapping[str, Any]) -> dict[str, ListenAddress]:
-    """Validate the server's options without starting it, and return ``{"listen": address}``.
-
-    Invalid options raise the same errors as in ``run_configdb_server``.
-    """
-    settings = _build_server_settings(session, ConfigDBServerOptions(**options))
-    app.check_settings(settings)
-    settings.access()
-    return {"listen": settings.listen}
-
-
-def _build_server_settings(
-    session: Session, options: ConfigDBServerOptions, *, is_serving: bool = False
-) -> app.ServerSettings:
-    cloud = clouds.read(session.environ) if options.auth == "keystone" else None
-    token = ""
-    if options.auth == "token":
-        token = session.state.read_token() if options.token_file is None else read_token(options.token_file)
+    cloud, token = _read_credentials(session, options)
     database_url = session.configdb_database_url
-    if is_serving and is_postgresql_url(database_url):
+    if is_postgresql_url(database_url):
         server = peers.describe_server(
             "configdb",
             mask_key=session.state.read_mask_key(),
@@ -157,21 +137,10 @@ def _build_server_settings(
             other_database_url=session.database_url,
         )
         database_url = with_application_name(database_url, server.label)
+    listen = _check_startup(session, options, database_url)
+    limits = ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions)
 
-    # Each worker calls the next four functions after the fork.
-    def create_access() -> Access:
-        if options.auth == "none":
-            access: Access = OpenAccess(options.write_role)
-        elif cloud is None:
-            access = TokenAccess(token, options.write_role, realm="configdb")
-        else:
-            bulkhead = options.create_keystone_bulkhead(session)
-            access = options.create_password_access(cloud, session, "configdb", bulkhead)
-        return options.wrap_operator_access(access, session)
-
-    def create_policy() -> Policy:
-        return Policy(session.clock, build_default_rules(options.write_role, options.read_role), options.policy_file)
-
+    # Each worker calls the next three functions after the fork.
     @functools.cache
     def open_state_database() -> Database:
         return open_store(session.database_url, connections=options.threads)
@@ -186,18 +155,64 @@ def _build_server_settings(
         hooks.finish_changes()
         return hooks
 
-    create_policy()  # Reports an invalid policy before the fork.
-    return app.ServerSettings(
-        listen=parse_listen_address(options.listen),
-        transport=options,
-        access=create_access,
-        create_hooks=create_hooks,
-        database_url=database_url,
-        policy=create_policy,
-        unauthenticated=options.auth == "none",
-        limits=ServerLimits(max_body_bytes=options.body_limit * 1024 * 1024, max_versions=options.versions),
-        render_metrics=lambda: render_gauges(open_state_database(), session.clock),
+    @contextmanager
+    def open_application(_ports: list[int]) -> Iterator[app.ConfigDBApplication]:
+        yield app.create_app(
+            database_url,
+            access=_create_access(session, options, cloud, token),
+            policy=options.create_policy(session, options.write_role),
+            limits=limits,
+            connections=options.threads,
+            behind_proxy=options.behind_proxy,
+            render_metrics=lambda: render_gauges(open_state_database(), session.clock),
+        ).with_hooks(create_hooks)
+        close_all_databases()
+
+    def announce(ports: list[int]) -> None:
+        peers.warn_about_differences(session.configdb_database_url)
+        on_ready(f"{options.scheme}://{listen.format(ports[0])}", token_path)
+
+    run_service(
+        {"--listen": listen}, options, open_application, max_body_bytes=limits.max_body_bytes, on_ready=announce
     )
+
+
+def check_configdb_server(session: Session, values: Mapping[str, Any]) -> dict[str, ListenAddress]:
+    """Validate the server's options without starting it, and return ``{"listen": address}``.
+
+    Invalid options raise the same errors as in ``run_configdb_server``.
+    """
+    options = ConfigDBServerOptions(**values)
+    cloud, token = _read_credentials(session, options)
+    listen = _check_startup(session, options, session.configdb_database_url)
+    _create_access(session, options, cloud, token)
+    return {"listen": listen}
+
+
+def _read_credentials(session: Session, options: ConfigDBServerOptions) -> tuple[clouds.Cloud | None, str]:
+    """Return the Keystone credentials and the token. Whichever the server does not use is None or empty."""
+    if options.auth == "token":
+        return None, session.state.read_token() if options.token_file is None else read_token(options.token_file)
+    return clouds.read(session.environ) if options.auth == "keystone" else None, ""
+
+
+def _check_startup(session: Session, options: ConfigDBServerOptions, database_url: str) -> ListenAddress:
+    """Before the fork, report an invalid policy, an unsafe address or an unusable database. Return the address."""
+    options.create_policy(session, options.write_role)
+    listen = parse_listen_address(options.listen)
+    check_exposure(listen, options, unauthenticated=options.auth == "none")
+    open_configdb(database_url, connections=1).close()  # connections must not be inherited by the workers
+    return listen
+
+
+def _create_access(session: Session, options: ConfigDBServerOptions, cloud: clouds.Cloud | None, token: str) -> Access:
+    if options.auth == "none":
+        access: Access = OpenAccess(options.write_role)
+    elif cloud is None:
+        access = TokenAccess(token, options.write_role, realm="configdb")
+    else:
+        access = options.create_password_access(cloud, session, "configdb", options.create_keystone_bulkhead(session))
+    return options.wrap_operator_access(access, session)
 
 
 def read_public_credentials(session: Session, options: Mapping[str, Any]) -> clouds.Cloud | None:

@@ -1,9 +1,8 @@
-"""The WSGI application of the ConfigDB server, and the function that serves it."""
+"""The WSGI application of the ConfigDB server."""
 
 import logging
 import re
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import TYPE_CHECKING
@@ -26,20 +25,14 @@ from configdb_sync.configdb.server.errors import (
     StaleETagError,
     TooLargeError,
 )
-from configdb_sync.configdb.server.messages import (
-    PRODUCT,
-    PRODUCT_HEADER,
-    ConfigDBRequest,
-    ServerLimits,
-    render_error,
-)
+from configdb_sync.configdb.server.messages import PRODUCT, PRODUCT_HEADER, ConfigDBRequest, ServerLimits, render_error
 from configdb_sync.configdb.server.routes import OPEN_PATHS, match_route, remove_prefix
 from configdb_sync.configdb.server.schema import open_configdb
 from configdb_sync.configdb.server.synced_environments import SyncHooks, call_handler
 from configdb_sync.errors import DamagedStateError, StateError, is_handling_full_disk
 from configdb_sync.infrastructure.policy.rules import ConfigDBRule, build_default_rules
 from configdb_sync.infrastructure.store.damage import build_damage_error
-from configdb_sync.infrastructure.store.database import Database, close_all_databases
+from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.keyring import EncryptionKeyError
 from configdb_sync.infrastructure.web.access import ANONYMOUS, Access, Caller, OpenAccess
 from configdb_sync.infrastructure.web.errors import (
@@ -51,12 +44,9 @@ from configdb_sync.infrastructure.web.errors import (
 )
 from configdb_sync.infrastructure.web.requests import check_unique_names, get_client_address
 lazy from configdb_sync.infrastructure.policy import enforcer
-lazy from configdb_sync.infrastructure.web.service import check_exposure, run_service
 
 if TYPE_CHECKING:
-    from configdb_sync.infrastructure.http.listen_address import ListenAddress
     from configdb_sync.infrastructure.policy.enforcer import Policy
-    from configdb_sync.infrastructure.web.service import TransportOptions
 
 log = logging.getLogger(__name__)
 
@@ -232,67 +222,4 @@ def create_app(
         behind_proxy=behind_proxy,
         render_metrics=render_metrics,
         in_process=in_process,
-    )
-
-
-@dataclass(frozen=True)
-class ServerSettings:
-    """The settings of a server process.
-
-    ``access`` and ``policy`` are factory functions, which are called in each worker.
-    """
-
-    listen: ListenAddress
-    transport: TransportOptions
-    access: Callable[[], Access]
-    database_url: str = field(repr=False)
-    create_hooks: Callable[[ConfigDBApplication], SyncHooks]
-    policy: Callable[[], Policy] | None = None
-    unauthenticated: bool = False
-    limits: ServerLimits = field(default_factory=ServerLimits)
-    render_metrics: Callable[[], bytes] | None = None
-
-
-def check_settings(settings: ServerSettings) -> None:
-    """Check that the server can start safely with these settings.
-
-    Raises:
-        SettingsError: The settings would expose passwords on the network.
-        StateError: The database cannot be used.
-    """
-    check_exposure(settings.listen, settings.transport, unauthenticated=settings.unauthenticated)
-    open_configdb(settings.database_url, connections=1).close()  # connections must not be inherited by the workers
-
-
-def serve(settings: ServerSettings, announce: Callable[[str], None]) -> None:
-    """Run the server until it receives SIGTERM or SIGINT.
-
-    ``announce`` is called with the server's URL as soon as the server accepts connections.
-
-    Raises:
-        SettingsError: The settings would expose passwords, or the address cannot be bound.
-        StateError: The database cannot be used.
-    """
-    listen, options = settings.listen, settings.transport
-    check_settings(settings)
-
-    @contextmanager
-    def open_application(_ports: list[int]) -> Iterator[ConfigDBApplication]:
-        yield create_app(
-            settings.database_url,
-            access=settings.access(),
-            policy=None if settings.policy is None else settings.policy(),
-            limits=settings.limits,
-            connections=options.threads,
-            behind_proxy=options.behind_proxy,
-            render_metrics=settings.render_metrics,
-        ).with_hooks(settings.create_hooks)
-        close_all_databases()
-
-    run_service(
-        {"--listen": listen},
-        options,
-        open_application,
-        max_body_bytes=settings.limits.max_body_bytes,
-        on_ready=lambda ports: announce(f"{options.scheme}://{listen.format(ports[0])}"),
     )
