@@ -7,7 +7,7 @@ by ID.
 from typing import Any
 
 from msgspec import UNSET
-from sqlalchemy import Connection, Executable, Row, Table, delete, insert, select, update
+from sqlalchemy import Connection, Executable, Row, delete, insert, select, update
 from sqlalchemy.exc import IntegrityError
 
 from configdb_sync.basics.common.jsonvalues import Json, loads
@@ -32,7 +32,7 @@ from configdb_sync.configdb.server.messages import (
     convert_body,
     no_content_response,
 )
-from configdb_sync.configdb.server.structure import change_structure
+from configdb_sync.configdb.server.structure import change_structure, delete_object
 from configdb_sync.infrastructure.store.database import cache_statement
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
@@ -114,7 +114,7 @@ def update_component(request: ConfigDBRequest, component_id: int) -> ApiResponse
 
 def delete_component(request: ConfigDBRequest, component_id: int) -> ApiResponse:
     """Delete a component with its definitions and their documents in all environments."""
-    return _delete_object(request, _COMPONENTS, component_id, "component")
+    return delete_object(request, _COMPONENTS, component_id, "component")
 
 
 def delete_empty_component(request: ConfigDBRequest, component_id: int) -> ApiResponse:
@@ -231,7 +231,7 @@ def update_definition(request: ConfigDBRequest, definition_id: int) -> ApiRespon
 
 def delete_definition(request: ConfigDBRequest, definition_id: int) -> ApiResponse:
     """Delete a definition with its documents in all environments."""
-    return _delete_object(request, _DEFINITIONS, definition_id, "resource definition")
+    return delete_object(request, _DEFINITIONS, definition_id, "resource definition")
 
 
 def run_key_operation(request: ConfigDBRequest, definition_id: int, operation: str) -> ApiResponse:
@@ -280,15 +280,3 @@ def _build_definition_conflict_error(component_id: int | None, name: str | None)
     component = "the component" if component_id is None else f"component {component_id}"
     name_text = "the same name" if name is None else f"the name {quote_name(name)}"
     return DataConflictError(f"{component} does not exist, or already has a resource definition with {name_text}")
-
-
-def _delete_object(request: ConfigDBRequest, table: Table, row_id: int, object_type: str) -> ApiResponse:
-    """Delete a row, the rows that depend on it, and any contents that become unused."""
-    statement = delete(table).where(table.c.id == row_id)
-    is_deleted = is_valid_id(row_id) and change_structure(
-        request, lambda connection: connection.execute(statement).rowcount > 0
-    )
-    if not is_deleted:
-        raise build_not_found_error(object_type, row_id)
-    delete_unused_blocks(request.database)
-    return no_content_response()

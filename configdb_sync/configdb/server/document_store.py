@@ -7,6 +7,7 @@ levels.
 import functools
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import batched
 from typing import Any
 
 import sqlalchemy as sa
@@ -26,13 +27,7 @@ from configdb_sync.configdb.server.contents import (
     unpack_content,
     unpack_digests,
 )
-from configdb_sync.configdb.server.document_paths import (
-    ROOT,
-    DocumentLocation,
-    DocumentPath,
-    Kind,
-    resolve_path,
-)
+from configdb_sync.configdb.server.document_paths import ROOT, DocumentLocation, DocumentPath, Kind, resolve_path
 from configdb_sync.configdb.server.errors import StaleETagError
 from configdb_sync.configdb.server.messages import Authorship, ConfigDBRequest
 from configdb_sync.infrastructure.store.database import get_dialect_insert
@@ -135,46 +130,31 @@ def read_chain(connection: Connection, location: DocumentLocation) -> list[Docum
     return [pairs_by_level.get(level, DocumentPair()) for level in levels]
 
 
-def compute_effective_digest(connection: Connection, chain: Sequence[DocumentPair]) -> str:
-    """Return the digest of the effective data without loading the documents' contents.
+def compute_effective_digests(connection: Connection, chains: Iterable[Sequence[DocumentPair]]) -> list[str]:
+    """Return the digest of each chain's effective data without loading the documents' contents.
 
-    ``chain`` contains the values and overrides of each level, from the root down.
+    A chain with at most one non-empty document has that document's digest. The others need the digests of their keys.
     """
-    documents = list_nonempty_documents(chain)
-    key_digests = (
-        read_key_digests(connection, (document.version_id for document in documents)) if len(documents) > 1 else {}
-    )
-    return merge_digests(documents, key_digests)
+    stacks = [
+        [document for pair in chain for document in (pair.values, pair.overrides) if not document.is_empty]
+        for chain in chains
+    ]
+    version_ids = {document.version_id for documents in stacks if len(documents) > 1 for document in documents}
+    key_digests: dict[int | None, dict[str, str]] = {None: {}}
+    key_digests |= {
+        row.id: unpack_digests(row.key_digests)
+        for ids in batched(version_ids, _DIGEST_BATCH_SIZE, strict=False)
+        for row in connection.execute(_SELECT_KEY_DIGESTS, {"ids": ids}).all()
+    }
+    return [_merge_digests(documents, key_digests) for documents in stacks]
 
 
-def list_nonempty_documents(chain: Iterable[DocumentPair]) -> list[StoredDocument]:
-    """Return the non-empty values and overrides of the levels in ``chain``, in merge order."""
-    return [document for pair in chain for document in (pair.values, pair.overrides) if not document.is_empty]
-
-
-def merge_digests(documents: Sequence[StoredDocument], key_digests: Mapping[int | None, Mapping[str, str]]) -> str:
-    """Return the digest that the result of merging ``documents`` would have.
-
-    ``key_digests`` is the result of ``read_key_digests``. It may be empty if there are fewer than two documents,
-    because there is then nothing to merge.
-    """
+def _merge_digests(documents: Sequence[StoredDocument], key_digests: Mapping[int | None, Mapping[str, str]]) -> str:
+    """Return the digest that the result of merging ``documents`` would have."""
     if len(documents) <= 1:
         return documents[0].digest if documents else EMPTY_DIGEST
     merged_digests = level_merge.merge_levels((key_digests[document.version_id], {}) for document in documents)
     return combine_digests(merged_digests.items())
-
-
-def read_key_digests(connection: Connection, version_ids: Iterable[int | None]) -> dict[int | None, dict[str, str]]:
-    """Return the digests of top-level values as ``{version ID: {key: digest}}``.
-
-    The version ID None stands for a document that was never written, and maps to an empty dict.
-    """
-    unique_ids = sorted({version_id for version_id in version_ids if version_id is not None})
-    digests_by_id: dict[int | None, dict[str, str]] = {None: {}}
-    for start in range(0, len(unique_ids), _DIGEST_BATCH_SIZE):
-        rows = connection.execute(_SELECT_KEY_DIGESTS, {"ids": unique_ids[start : start + _DIGEST_BATCH_SIZE]}).all()
-        digests_by_id.update((row.id, unpack_digests(row.key_digests)) for row in rows)
-    return digests_by_id
 
 
 def read_content(connection: Connection, document: StoredDocument) -> DocumentContent:

@@ -32,14 +32,11 @@ from configdb_sync.configdb.server.document_store import (
     build_chain_parameters,
     build_level_conditions,
     build_precondition_error,
-    compute_effective_digest,
-    list_nonempty_documents,
-    merge_digests,
+    compute_effective_digests,
     prune_versions,
     read_chain,
     read_content,
     read_document,
-    read_key_digests,
     write_document,
 )
 from configdb_sync.configdb.server.errors import DataConflictError, MissingObjectError, StaleETagError, quote_name
@@ -190,7 +187,7 @@ def _render_effective_values(
     chain = read_chain(connection, location)
     show_lookup = "show_lookup" in request.args
     if is_conditional(request.environ) and not show_lookup:
-        digest = compute_effective_digest(connection, chain)
+        [digest] = compute_effective_digests(connection, [chain])
         if (not_modified := _build_304_if_unchanged(request, digest)) is not None:
             return not_modified
     contents = [(read_content(connection, pair.values), read_content(connection, pair.overrides)) for pair in chain]
@@ -240,15 +237,10 @@ def list_versions(request: ConfigDBRequest, environment_id: int, path: DocumentP
 
     def fetch_versions(connection: Connection) -> list[DocumentVersion]:
         location = locate_document(connection, environment_id, path)
-        query = (
-            select(*(_VERSIONS.c[name] for name in ("number", "author", "run", "comment", "time", "digest")))
-            .select_from(_DOCUMENT_VERSIONS)
-            .where(*_build_version_conditions(location, path.kind))
-            .order_by(_VERSIONS.c.number.desc())
-        )
+        query = _select_versions(location, path.kind, "number", "author", "run", "comment", "time", "digest")
         return [
             DocumentVersion(row.number, format_timestamp(row.time), row.digest, row.author, row.run, row.comment)
-            for row in connection.execute(query)
+            for row in connection.execute(query.order_by(_VERSIONS.c.number.desc()))
         ]
 
     return json_response(request.query(fetch_versions))
@@ -285,11 +277,8 @@ def _fetch_version(connection: Connection, location: DocumentLocation, kind: Kin
     if not (version_text.isascii() and version_text.isdigit()):
         raise http_error(400, f"the version must be a number, not {quote_name(version_text)}")
     number = int(version_text) if len(version_text) < 10 else UNUSED_ID  # a longer number could overflow the column
-    row = connection.execute(
-        select(_VERSIONS.c.number, _VERSIONS.c.digest, _VERSIONS.c.id)
-        .select_from(_DOCUMENT_VERSIONS)
-        .where(*_build_version_conditions(location, kind), _VERSIONS.c.number == number)
-    ).first()
+    query = _select_versions(location, kind, "number", "digest", "id")
+    row = connection.execute(query.where(_VERSIONS.c.number == number)).first()
     if row is None:
         raise MissingObjectError(
             f"version {quote_name(version_text, limit=20)} not found; '{kind}/history' lists the available versions"
@@ -302,9 +291,10 @@ def format_timestamp(microseconds: int) -> str:
     return from_microseconds(microseconds).isoformat(timespec="microseconds")
 
 
-def _build_version_conditions(location: DocumentLocation, kind: Kind) -> tuple[Any, ...]:
+def _select_versions(location: DocumentLocation, kind: Kind, *column_names: str) -> Select[Any]:
     level, value = location.last_level
-    return (
+    query = select(*(_VERSIONS.c[name] for name in column_names)).select_from(_DOCUMENT_VERSIONS)
+    return query.where(
         _DOCUMENTS.c.environment_id == location.environment_id,
         _DOCUMENTS.c.definition_id == location.definition_id,
         _DOCUMENTS.c.level == level,
@@ -319,21 +309,10 @@ def list_etags(request: ConfigDBRequest, environment_id: int, levels: LevelPath 
     def compute_etags(connection: Connection) -> dict[str, Etags]:
         check_levels(connection, environment_id, levels)
         chains = _read_all_chains(connection, environment_id, [ROOT, *levels])
-        documents_to_merge = {definition_id: list_nonempty_documents(chain) for definition_id, chain in chains.items()}
-        version_ids = (
-            document.version_id
-            for documents in documents_to_merge.values()
-            if len(documents) > 1
-            for document in documents
-        )
-        key_digests = read_key_digests(connection, version_ids)
+        digests = compute_effective_digests(connection, chains.values())
         return {
-            str(definition_id): Etags(
-                values=chain[-1].values.digest,
-                overrides=chain[-1].overrides.digest,
-                effective=merge_digests(documents_to_merge[definition_id], key_digests),
-            )
-            for definition_id, chain in chains.items()
+            str(definition_id): Etags(chain[-1].values.digest, chain[-1].overrides.digest, effective=digest)
+            for (definition_id, chain), digest in zip(chains.items(), digests, strict=True)
         }
 
     return conditional_json_response(request.query(compute_etags), request.read_preconditions())

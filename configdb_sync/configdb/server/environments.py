@@ -23,7 +23,7 @@ from configdb_sync.configdb.server.errors import (
     quote_name,
 )
 from configdb_sync.configdb.server.messages import ConfigDBRequest, convert_body, no_content_response
-from configdb_sync.configdb.server.structure import change_structure
+from configdb_sync.configdb.server.structure import change_structure, delete_object
 from configdb_sync.infrastructure.store.database import cache_statement
 from configdb_sync.infrastructure.web.responses import ApiResponse, json_response
 
@@ -101,15 +101,7 @@ def update_environment(request: ConfigDBRequest, environment_id: int) -> ApiResp
 
 def delete_environment(request: ConfigDBRequest, environment_id: int) -> ApiResponse:
     """Delete an environment with its levels and documents."""
-
-    def delete_row(connection: Connection) -> bool:
-        statement = delete(_ENVIRONMENTS).where(_ENVIRONMENTS.c.id == environment_id)
-        return is_valid_id(environment_id) and connection.execute(statement).rowcount == 1
-
-    if not change_structure(request, delete_row, environment_id):
-        raise build_not_found_error("environment", environment_id)
-    delete_unused_blocks(request.database)
-    return no_content_response()
+    return delete_object(request, _ENVIRONMENTS, environment_id, "environment")
 
 
 def list_levels(request: ConfigDBRequest, environment_id: int) -> ApiResponse:

@@ -13,10 +13,12 @@ import sqlalchemy as sa
 
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
 from configdb_sync.configdb.server import schema
-from configdb_sync.configdb.server.document_paths import ROOT
-from configdb_sync.configdb.server.errors import DataConflictError
+from configdb_sync.configdb.server.block_store import delete_unused_blocks
+from configdb_sync.configdb.server.document_paths import ROOT, is_valid_id
+from configdb_sync.configdb.server.errors import DataConflictError, build_not_found_error
 from configdb_sync.configdb.server.locks import Callback, run_catalog_transaction, run_environment_transaction
-from configdb_sync.configdb.server.messages import ConfigDBRequest
+from configdb_sync.configdb.server.messages import ConfigDBRequest, no_content_response
+from configdb_sync.infrastructure.web.responses import ApiResponse
 
 
 @dataclass
@@ -61,6 +63,19 @@ def change_structure[Result](
         except _UncheckedChangeError as change:
             # The hook needs a connection of its own, so it must not run inside the transaction.
             synced_sources[change.args[0]] = request.list_synced_sources(change.args[0])
+
+
+def delete_object(request: ConfigDBRequest, table: sa.Table, row_id: int, object_type: str) -> ApiResponse:
+    """Delete a row, the rows that depend on it, and any contents that become unused."""
+    statement = sa.delete(table).where(table.c.id == row_id)
+    environment_id = row_id if table is schema.environments else None
+    is_deleted = is_valid_id(row_id) and change_structure(
+        request, lambda connection: connection.execute(statement).rowcount > 0, environment_id
+    )
+    if not is_deleted:
+        raise build_not_found_error(object_type, row_id)
+    delete_unused_blocks(request.database)
+    return no_content_response()
 
 
 def _check_change(environment_id: int, old: _Structure, new: _Structure, synced_sources: Collection[str]) -> None:
