@@ -138,7 +138,7 @@ def _check_preconditions(request: Request[Any], rules: Sequence[Rule]) -> None:
     """Raise ``HTTPError`` 412 unless the set's current ``rules`` satisfy the request's conditions."""
     conditions, version = request.conditions, request.context.documents.compute_rules_version(rules)
     headers = filter(None, (conditions.match, conditions.none_match))
-    sent_etags = [etag for header in headers for etag in header.strong | header.weak]
+    sent_etags = [etag for header in headers for etag in header.as_set(include_weak=True)]
     current_etags = [etag for etag in sent_etags if rules and etag.partition("-")[0] == version]
     if not conditions.are_met(*current_etags, exists=bool(rules)):
         raise http_error(412, "the rule set does not satisfy If-Match or If-None-Match; read it again")

@@ -38,15 +38,10 @@ def read_recorded_levels(document: Document) -> Levels | None:
     """
     try:
         levels: Levels = msgspec.convert(document.get(_LEVELS_KEY), Levels)
-    except ValueError:
-        return None
-    if not levels:
-        return None
-    try:
         Addresses(environment=0, levels=levels).validate()
-    except SettingsError:
+    except ValueError, SettingsError:
         return None
-    return levels
+    return levels or None
 
 
 def with_recorded_levels(document: Document, levels: Levels) -> dict[str, Json]:

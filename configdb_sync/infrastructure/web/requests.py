@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote_to_bytes
 
+from werkzeug.datastructures import ETags
 from werkzeug.http import parse_list_header
 
 from configdb_sync.basics.common.jsonvalues import DuplicateJsonKeyError
@@ -105,11 +106,7 @@ def parse_query(
     Raises ``HTTPError`` 400 for an unknown parameter, or if any other parameter is repeated.
     """
     parameters: dict[str, Any] = {}
-    if not query:
-        return parameters
-    for assignment in query.split("&"):
-        if not assignment:
-            continue
+    for assignment in filter(None, (query or "").split("&")):
         name, _, value = assignment.partition("=")
         name = percent_decode(name, "the query")
         if name not in allowed_names:
@@ -142,15 +139,6 @@ _TAG_LENGTH = 40
 
 
 @dataclass(frozen=True)
-class EntityTags:
-    """A parsed If-Match or If-None-Match header. ``any`` means ``*``. The tags are stored without quotes."""
-
-    any: bool = False
-    strong: frozenset[str] = frozenset()
-    weak: frozenset[str] = frozenset()
-
-
-@dataclass(frozen=True)
 class Preconditions:
     """The If-Match and If-None-Match headers of a request; None for a missing header.
 
@@ -158,24 +146,24 @@ class Preconditions:
     exists. If the ``exists`` argument is omitted, passing no ETags means that the resource does not exist.
     """
 
-    match: EntityTags | None = None
-    none_match: EntityTags | None = None
+    match: ETags | None = None
+    none_match: ETags | None = None
 
     def passes_if_match(self, *etags: str, exists: bool | None = None) -> bool:
         """Return whether the If-Match condition is met."""
         if self.match is None:
             return True
-        if self.match.any:
+        if self.match.star_tag:
             return bool(etags) if exists is None else exists
-        return not self.match.strong.isdisjoint(etags)
+        return any(map(self.match.is_strong, etags))
 
     def passes_if_none_match(self, *etags: str, exists: bool | None = None) -> bool:
         """Return whether the If-None-Match condition is met. If it is not, a GET should return 304."""
         if self.none_match is None:
             return True
-        if self.none_match.any:
+        if self.none_match.star_tag:
             return not (bool(etags) if exists is None else exists)
-        return (self.none_match.strong | self.none_match.weak).isdisjoint(etags)
+        return not any(map(self.none_match.contains_weak, etags))
 
     def are_met(self, *etags: str, exists: bool | None = None) -> bool:
         """Return whether both conditions are met."""
@@ -200,38 +188,29 @@ def is_conditional(environ: Environ) -> bool:
     return "HTTP_IF_MATCH" in environ or "HTTP_IF_NONE_MATCH" in environ
 
 
-def _read_entity_tags(environ: Environ, header_name: str, environ_key: str) -> EntityTags | None:
-    # Test for presence, because an empty header is malformed rather than missing.
-    if environ_key not in environ:
-        return None
-    try:
-        return parse_entity_tags(header_name, environ[environ_key])
-    except ValueError as error:
-        raise http_error(400, str(error)) from None
-
-
-def parse_entity_tags(header_name: str, text: str) -> EntityTags:
-    """Parse an If-Match or If-None-Match header. Raises ``ValueError`` if it is malformed.
+def _read_entity_tags(environ: Environ, header_name: str, environ_key: str) -> ETags | None:
+    """Parse an If-Match or If-None-Match header. Raises ``HTTPError`` 400 if it is malformed.
 
     Werkzeug's ``parse_etags`` is not used, because it ignores a malformed header. That would turn a conditional write
     into an unconditional write.
     """
+    # Test for presence, because an empty header is malformed rather than missing.
+    if environ_key not in environ:
+        return None
+    text = environ[environ_key]
     if len(text) > _MAX_CONDITION_LENGTH:
-        raise ValueError(f"{header_name} is longer than {_MAX_CONDITION_LENGTH} characters")
+        raise http_error(400, f"{header_name} is longer than {_MAX_CONDITION_LENGTH} characters")
     text = text.strip(" \t")
     if text == "*":
-        return EntityTags(any=True)
+        return ETags(star_tag=True)
     valid_part = _TAG_LIST.match(text)
     assert valid_part is not None  # The pattern also matches an empty string.
     if valid_part.end() < len(text):
-        raise ValueError(f"{header_name} is malformed at character {valid_part.end() + 1}")
+        raise http_error(400, f"{header_name} is malformed at character {valid_part.end() + 1}")
     tags = _TAG.findall(text)
     if not tags:
-        raise ValueError(f"{header_name} contains no entity tag")
-    return EntityTags(
-        strong=frozenset(tag for is_weak, tag in tags if not is_weak),
-        weak=frozenset(tag for is_weak, tag in tags if is_weak),
-    )
+        raise http_error(400, f"{header_name} contains no entity tag")
+    return ETags([tag for is_weak, tag in tags if not is_weak], weak_etags=[tag for is_weak, tag in tags if is_weak])
 
 
 def compute_etag(*parts: object) -> str:
