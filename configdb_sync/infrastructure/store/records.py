@@ -345,18 +345,7 @@ class RecordStore:
         )
         stored_fqdns = {row.node: row.fqdn for row in rows}
         changed_fqdns = {node_id: fqdn for node_id, fqdn in fqdns.items() if stored_fqdns.get(node_id) != fqdn}
-        if not changed_fqdns:
-            return
-
-        def replace_rows(connection: Connection) -> None:
-            connection.execute(sa.delete(NODES).where(in_scope, NODES.c.node.in_(list(changed_fqdns))))
-            common_values = {**self._scope, "run": self._run_id}
-            connection.execute(
-                sa.insert(NODES),
-                [{**common_values, "node": node_id, "fqdn": fqdn} for node_id, fqdn in changed_fqdns.items()],
-            )
-
-        self._database.write(replace_rows)
+        self._replace_node_rows(NODES, "fqdn", changed_fqdns, run=self._run_id)
 
     def load_fingerprints(self) -> dict[str, bytes]:
         """Return the fingerprints by node ID. A fingerprint lets a sync skip a node if nothing has changed."""
@@ -366,16 +355,18 @@ class RecordStore:
 
     def save_fingerprints(self, fingerprints: Mapping[str, bytes]) -> None:
         """Store the fingerprints that let the next sync skip unchanged nodes. The mapping is keyed by node ID."""
-        if not fingerprints:
-            return
-        rows = [{**self._scope, "node": node_id, "body": body} for node_id, body in fingerprints.items()]
+        self._replace_node_rows(FINGERPRINTS, "body", fingerprints)
+
+    def _replace_node_rows(self, table: sa.Table, column: str, values: Mapping[str, object], **common: str) -> None:
+        """Replace the row of each node in ``values``, which maps node IDs to their values for ``column``."""
+        rows = [{**self._scope, **common, "node": node_id, column: value} for node_id, value in values.items()]
 
         def replace_rows(connection: Connection) -> None:
-            conditions = self._build_scope_filter(FINGERPRINTS), FINGERPRINTS.c.node.in_(list(fingerprints))
-            connection.execute(sa.delete(FINGERPRINTS).where(*conditions))
-            connection.execute(sa.insert(FINGERPRINTS), rows)
+            connection.execute(sa.delete(table).where(self._build_scope_filter(table), table.c.node.in_(list(values))))
+            connection.execute(sa.insert(table), rows)
 
-        self._database.write(replace_rows)
+        if rows:
+            self._database.write(replace_rows)
 
     def _build_scope_filter(self, table: sa.Table) -> sa.ColumnElement[bool]:
         return sa.and_(*(table.c[name] == value for name, value in self._scope.items()))

@@ -6,7 +6,7 @@ remaining nodes.
 
 import socket
 import threading
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, fields, replace
 from datetime import UTC, datetime
 from typing import Any, Self
@@ -219,9 +219,7 @@ class RunJournal:
             )
             self._delete_old_runs(connection, keep_runs)
 
-        with self._lock:
-            self._database.write(write_outcome)
-            self._unwritten_results = []
+        self._end_run(write_outcome)
 
     def abort(self, outcome: str, exit_code: ExitCode, report: Mapping[str, Any]) -> None:
         """Record the outcome of a run that failed before processing any node, or that the user interrupted."""
@@ -230,9 +228,7 @@ class RunJournal:
             self._write_node_results(connection, self._unwritten_results)
             self._write_outcome_and_report(connection, {"outcome": outcome, "exit": int(exit_code)}, report)
 
-        with self._lock:
-            self._database.write(write_outcome)
-            self._unwritten_results = []
+        self._end_run(write_outcome)
 
     def discard(self) -> None:
         """Delete all traces of a run that changed nothing."""
@@ -241,8 +237,12 @@ class RunJournal:
             for column in (OPEN_PROBLEMS.c.run, RUN_NODES.c.run, RUNS.c.id):
                 connection.execute(sa.delete(column.table).where(column == self._run_info.id))
 
+        self._end_run(delete_rows)
+
+    def _end_run(self, write: Callable[[Connection], None]) -> None:
+        """Run the transaction that ends the run, which stores or discards the unwritten results."""
         with self._lock:
-            self._database.write(delete_rows)
+            self._database.write(write)
             self._unwritten_results = []
 
     def _write_outcome_and_report(
@@ -285,12 +285,8 @@ class RunJournal:
             connection.execute(sa.insert(OPEN_PROBLEMS), rows)
 
     def _delete_stale_problems(self, connection: Connection, current_node_ids: Collection[str]) -> None:
-        rows = connection.execute(sa.select(OPEN_PROBLEMS.c.node).where(self._build_problems_filter()).distinct())
-        stale_node_ids = sorted({node_id for (node_id,) in rows} - set(current_node_ids), key=natural_sort_key)
-        if stale_node_ids:
-            connection.execute(
-                sa.delete(OPEN_PROBLEMS).where(self._build_problems_filter(), OPEN_PROBLEMS.c.node.in_(stale_node_ids))
-            )
+        is_stale = OPEN_PROBLEMS.c.node.not_in(current_node_ids)
+        connection.execute(sa.delete(OPEN_PROBLEMS).where(self._build_problems_filter(), is_stale))
 
     def _delete_old_runs(self, connection: Connection, keep_runs: int) -> None:
         in_environment = RUNS.c.environment == self._run_info.environment
@@ -359,6 +355,16 @@ def select_unfinished_runs(environment_id: int) -> sa.Select[*tuple[Any, ...]]:
 @cache_statement
 def _select_node_outcomes(run_id: str) -> sa.Select[*tuple[Any, ...]]:
     return sa.select(RUN_NODES.c.node, RUN_NODES.c.outcome).where(RUN_NODES.c.run == run_id, ~IS_WAITING)
+
+
+def _select_last_syncs(environment_id: int, column: sa.Column[Any]) -> sa.Select[*tuple[Any, ...]]:
+    """Return the query for each node's ID, with the highest value of ``column`` among its successful runs."""
+    return (
+        sa.select(RUN_NODES.c.node, sa.func.max(column))
+        .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.id)
+        .where(RUNS.c.environment == environment_id, RUN_NODES.c.outcome == DONE)
+        .group_by(RUN_NODES.c.node)
+    )
 
 
 class RunStore:
@@ -450,23 +456,12 @@ class RunStore:
 
     def get_last_sync_times(self, environment_id: int) -> dict[str, datetime]:
         """Return the start time of each node's last successful run, by node ID."""
-        query = (
-            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.started).label("started"))
-            .join(RUNS, RUNS.c.id == RUN_NODES.c.run)
-            .where(RUNS.c.environment == environment_id, RUN_NODES.c.outcome == DONE)
-            .group_by(RUN_NODES.c.node)
-        )
-        return {row.node: datetime.fromtimestamp(row.started, UTC) for row in self._fetch_rows(query)}
+        rows = self._fetch_rows(_select_last_syncs(environment_id, RUNS.c.started))
+        return {node_id: datetime.fromtimestamp(started, UTC) for node_id, started in rows}
 
     def get_last_sync_numbers(self, environment_id: int, source: str) -> dict[str, int]:
         """Return the number of each node's last successful run from a source location, by node ID."""
-        query = (
-            sa.select(RUN_NODES.c.node, sa.func.max(RUNS.c.number).label("number"))
-            .join_from(RUN_NODES, RUNS, RUN_NODES.c.run == RUNS.c.id)
-            .where(RUNS.c.environment == environment_id, RUNS.c.source == source, RUN_NODES.c.outcome == DONE)
-            .group_by(RUN_NODES.c.node)
-        )
-        return {row.node: row.number for row in self._fetch_rows(query)}
+        return dict(self._fetch_rows(_select_last_syncs(environment_id, RUNS.c.number).where(RUNS.c.source == source)))
 
     def get_node_outcomes(self, run_id: str) -> dict[str, str]:
         """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""
@@ -489,21 +484,20 @@ class RunStore:
         query = sa.select(RUNS).where(RUNS.c.environment == environment_id, RUNS.c.outcome.is_(None))
         return next((run for run in self._fetch_runs(query) if run.outcome == RUNNING), None)
 
-    def find(self, name: str, environment_id: int | None = None) -> StoredRun:
+    def find(self, name: str) -> StoredRun:
         """Return the run whose ID starts with ``name``, or the latest run if ``name`` is ``"last"``.
 
         Raises ``SettingsError`` unless exactly one run matches.
         """
         if name == "last":
-            runs = self.list_recent(environment_id, limit=1)
+            runs = self.list_recent(limit=1)
         else:
             prefix = name if name.startswith("req-") else f"req-{name}"
             query = sa.select(RUNS).where(RUNS.c.id.startswith(prefix, autoescape=True)).limit(2)
             runs = self._fetch_runs(query)
         hint = "run `configdb-sync history list` to see the runs"
         if not runs:
-            scope = "" if environment_id is None else f" in environment {environment_id}"
-            raise SettingsError(f"there is no run {name[:60]!r}{scope}", hint=hint)
+            raise SettingsError(f"there is no run {name[:60]!r}", hint=hint)
         if len(runs) > 1:
             raise SettingsError(f"several run IDs start with {name[:60]!r}", hint=hint)
         return runs[0]
