@@ -72,6 +72,17 @@ def _build_move_routes(path: str, error_statuses: tuple[int, ...]) -> list[Route
     ]
 
 
+def _build_read_route(path: str, handler: Handler, responses: dict[int, Any], **options: Any) -> Route:
+    """Return a route that reads a tenant or its resources, on both endpoints. Only a resource can have been moved."""
+    errors = _RESOURCE_ERRORS if path.startswith(_ENVIRONMENT) else _TENANT_ERRORS
+    return Route("GET", path, handler, _READ, responses, errors, **options)
+
+
+def _build_row_route(path: str, handler: Handler, view: Any, **options: Any) -> Route:
+    """Return the route that shows a tenant, an environment or a data source. A 203 means that its status is stale."""
+    return _build_read_route(path, handler, {200: view, 203: view}, is_conditional=True, **options)
+
+
 def _build_view_route(
     subpath: str, handler: Handler, responses: dict[int, Any], rules: PolicyRules = _READ_STATUS
 ) -> Route:
@@ -92,15 +103,7 @@ def _build_status_routes(
 ROUTES = (
     # Tenants
     Route("GET", VERSION_PATH, handlers.list_tenants, _LIST_TENANTS, {200: bodies.TenantPage}),
-    Route(
-        "GET",
-        _TENANT,
-        handlers.show_tenant,
-        _READ,
-        responses={200: bodies.TenantView, 203: bodies.TenantView},
-        errors=_TENANT_ERRORS,
-        is_conditional=True,
-    ),
+    _build_row_route(_TENANT, handlers.show_tenant, bodies.TenantView),
     Route(
         "PUT",
         _TENANT,
@@ -129,62 +132,20 @@ ROUTES = (
         errors=(404, 409),
     ),
     # Tenants' environments and data sources
-    Route(
-        "GET",
-        _TENANT + "/environments",
-        handlers.list_environments,
-        _READ,
-        responses={200: bodies.TenantEnvironmentList},
-        errors=_TENANT_ERRORS,
-    ),
-    Route(
-        "GET",
-        _TENANT + "/resources",
-        handlers.list_tenant_data_sources,
-        _READ,
-        responses={200: bodies.DataSourceList},
-        errors=_TENANT_ERRORS,
-    ),
-    Route(
-        "GET",
-        _ENVIRONMENT,
-        handlers.show_environment,
-        _READ,
-        responses={200: bodies.EnvironmentView, 203: bodies.EnvironmentView},
-        errors=_RESOURCE_ERRORS,
-        is_conditional=True,
-    ),
-    Route(
-        "GET",
-        _ENVIRONMENT + "/resources",
-        handlers.list_data_sources,
-        _READ,
-        responses={200: bodies.DataSourceList},
-        errors=_RESOURCE_ERRORS,
-    ),
-    Route(
-        "GET",
+    _build_read_route(_TENANT + "/environments", handlers.list_environments, {200: bodies.TenantEnvironmentList}),
+    _build_read_route(_TENANT + "/resources", handlers.list_tenant_data_sources, {200: bodies.DataSourceList}),
+    _build_row_route(_ENVIRONMENT, handlers.show_environment, bodies.EnvironmentView),
+    _build_read_route(_ENVIRONMENT + "/resources", handlers.list_data_sources, {200: bodies.DataSourceList}),
+    _build_read_route(
         _ENVIRONMENT + "/nodes",
         nodes.list_tenant_nodes,
-        _READ,
+        {200: nodes.TenantNodesView},
         value_rules=_READ_VALUES,
-        responses={200: nodes.TenantNodesView},
-        errors=_RESOURCE_ERRORS,
         is_conditional=True,
         has_form_query=True,
     ),
-    Route(
-        "GET",
-        DATA_SOURCE_PATH,
-        data_sources.show_data_source,
-        _READ,
-        value_rules=_READ_VALUES,
-        responses={
-            200: DataSourceView | bodies.EffectiveView,
-            203: DataSourceView | bodies.EffectiveView,
-        },
-        errors=_RESOURCE_ERRORS,
-        is_conditional=True,
+    _build_row_route(
+        DATA_SOURCE_PATH, data_sources.show_data_source, DataSourceView | bodies.EffectiveView, value_rules=_READ_VALUES
     ),
     *_build_move_routes(_TENANT, _TENANT_ERRORS),
     *_build_move_routes(_ENVIRONMENT, _RESOURCE_ERRORS),

@@ -1,6 +1,9 @@
 """Handlers of the JSON routes for environments, nodes, runs and documents."""
 
+from collections.abc import Callable
 from typing import Any
+
+from msgspec import Struct
 
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse
@@ -57,6 +60,11 @@ def _read_expiry_version(request: Request[OverridesQuery]) -> object:
     return request.query.expiring and object()
 
 
+def _respond[T](request: Request[Any], get_view: Callable[[StatusReader, int, T], Struct], selection: T) -> ApiResponse:
+    """Respond with a view of the requested environment."""
+    return respond_with_view(request, get_view(open_status_reader(request), request.environment, selection))
+
+
 def list_environments(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List all environments with their latest runs."""
     return respond_with_view(request, environments.list_environments(open_status_reader(request), request.query))
@@ -72,55 +80,47 @@ def show_matrix(request: Request[MatrixQuery]) -> ApiResponse:
 @cache_etag(_read_files_version, read_data_version)
 def show_node(request: Request[Query]) -> ApiResponse:
     """Show a node with its roles, files, overrides and recent changes."""
-    reader = open_status_reader(request)
-    return respond_with_view(request, nodes.get_node(reader, request.environment, request.match.node))
+    return _respond(request, nodes.get_node, request.match.node)
 
 
 @cache_etag(read_data_version)
 def search(request: Request[FindQuery]) -> ApiResponse:
     """Search the names, roles and settings of all nodes. Secret values are not searched."""
-    reader = open_status_reader(request)
-    return respond_with_view(request, search_environment(reader, request.environment, request.query))
+    return _respond(request, search_environment, request.query)
 
 
 @cache_etag(read_data_version)
 def list_key_changes(request: Request[HistoryQuery]) -> ApiResponse:
     """List the changes to a key or to all keys, by rules, by Fuel and by manual edits. Secrets are masked."""
-    reader = open_status_reader(request)
-    return respond_with_view(request, history.list_key_changes(reader, request.environment, request.query))
+    return _respond(request, history.list_key_changes, request.query)
 
 
 def list_runs(request: Request[NumberedPageQuery]) -> ApiResponse:
     """List an environment's runs, newest first."""
-    reader = open_status_reader(request)
-    return respond_with_view(request, runs.list_runs(reader, request.environment, request.query))
+    return _respond(request, runs.list_runs, request.query)
 
 
 @cache_etag(_find_running)
 def show_run(request: Request[Query]) -> ApiResponse:
     """Show a run and what it did on each node."""
-    reader = open_status_reader(request)
-    return respond_with_view(request, runs.get_run(reader, request.environment, request.match.run))
+    return _respond(request, runs.get_run, request.match.run)
 
 
 @cache_etag(read_data_version, _read_expiry_version)
 def list_overrides(request: Request[OverridesQuery]) -> ApiResponse:
     """List an environment's rules and raw overrides with their states."""
-    reader = open_status_reader(request)
-    return respond_with_view(request, overrides.list_overrides(reader, request.environment, request.query))
+    return _respond(request, overrides.list_overrides, request.query)
 
 
 def list_findings(request: Request[SearchQuery]) -> ApiResponse:
     """List the open and the recently resolved problems that the watch command found."""
-    reader = open_status_reader(request)
-    return respond_with_view(request, findings.list_findings(reader, request.environment, request.query))
+    return _respond(request, findings.list_findings, request.query)
 
 
 @cache_etag(read_data_version, read_reader_map)
 def look_up_key(request: Request[LookupQuery]) -> ApiResponse:
     """Show the value that Puppet reads for a key on a node, and where it comes from."""
-    reader = open_status_reader(request)
-    return respond_with_view(request, nodes.look_up_key(reader, request.environment, request.query))
+    return _respond(request, nodes.look_up_key, request.query)
 
 
 @cache_etag(read_data_version, read_status)
