@@ -191,7 +191,7 @@ class Workspace:
 
     def _find_only_environment_id(self, source: str | Path | None) -> int:
         file_ids = []
-        if source is not None:
+        if source is not None:  # Without a source, the slow import of the sources module is avoided.
             file_ids = read_environment_ids(source)
         if len(file_ids) == 1:
             return file_ids[0]

@@ -226,12 +226,6 @@ class LazyClient:
                 self._client = self._stack.enter_context(self._connect())
             return self._client
 
-    def close(self) -> None:
-        """Close the client's connections."""
-        with self._lock:
-            self._client = None
-            self._stack.close()
-
 
 class PurgeDelay:
     """Delays purging a tenant until repeated checks confirm that its retention period is over. Not thread-safe.

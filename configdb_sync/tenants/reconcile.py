@@ -229,10 +229,7 @@ def find_adoptable_definitions(
             from those environments.
     """
     environment = require_environment(client, environment_id)
-    environments_by_component: dict[int, list[int]] = {}
-    for remote_environment in client.list_environments():
-        for component_id in remote_environment.components:
-            environments_by_component.setdefault(component_id, []).append(remote_environment.id)
+    other_environments = [other for other in client.list_environments() if other.id != environment_id]
     definition_ids: dict[str, int] = {}
     for component in client.list_components():
         if not environment.has_component(component):
@@ -244,9 +241,7 @@ def find_adoptable_definitions(
         ]
         if component.name == format_bookkeeping_component_name(environment_id):
             definitions = [definition for definition in definitions if definition.name != BOOKKEEPING_DATA_SOURCE]
-        other_environment_ids = [
-            other_id for other_id in environments_by_component.get(component.id, ()) if other_id != environment_id
-        ]
+        other_environment_ids = [other.id for other in other_environments if component.id in other.components]
         if definitions and other_environment_ids:
             id_list = ", ".join(map(str, [environment_id, *other_environment_ids]))
             raise SettingsError(

@@ -5,6 +5,7 @@ status of each data source.
 """
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 
 from configdb_sync.basics.common.clock import Clock
@@ -58,10 +59,8 @@ class TaskOwners:
         """Assign the unowned data sources to the ``home`` tenant, creating that tenant if necessary."""
         definition_ids: dict[str, int | None] = {}
         for name, definition_id in definitions.items():
-            try:
+            with suppress(InvalidNameError):  # check_name() reports the invalid name for each document.
                 definition_ids[paths.validate_data_source(name)] = definition_id
-            except InvalidNameError:
-                continue  # check_name() reports the invalid name for each document.
         if self.registry.is_registered(environment, definition_ids):
             return
 
