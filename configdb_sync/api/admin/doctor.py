@@ -81,12 +81,12 @@ def run_checks(
         yield HealthCheck("plugin", "skipped", "not checked, because Nailgun failed")
     else:
         yield run_check("plugin", lambda: _check_plugin(session, environment_id))
-    yield _check_manifests(session, environment_id)
+    yield run_check("manifests", lambda: _check_manifests(session, environment_id))
     yield run_check("services", lambda: check_services(session, services))
     if database_check.result == "ok":
         yield from _check_peers(session)
     if session.settings.services.get("tenants", {}).get("public"):
-        yield _check_tenant_authentication(session, services["tenants"])
+        yield run_check("tenants", lambda: _check_tenant_authentication(session, services["tenants"]))
     uses_bus = node is not None or role is not None or bus.is_bus_configured(session.settings)
     broker_check = run_check("broker", lambda: _check_brokers(session) if uses_bus else None)
     yield broker_check
@@ -95,10 +95,7 @@ def run_checks(
             "nodes", "skipped", "not checked, because the broker check failed" if uses_bus else "not used"
         )
         return
-    try:
-        yield _check_nodes(session, environment_id, node, role, discovery_timeout)
-    except ConfigDBSyncError as error:
-        yield build_failed_check("nodes", error)
+    yield run_check("nodes", lambda: _check_nodes(session, environment_id, node, role, discovery_timeout))
 
 
 def _check_database(session: Session) -> str:
@@ -227,10 +224,7 @@ def _check_manifests(session: Session, environment_id: int | None) -> HealthChec
     releases = ", ".join(sorted(session.master.list_release_modules()))
     if releases and environment_id is None and session.settings.manifests is None:
         return HealthCheck("manifests", "ok", f"found for {releases}", "specify `env` to scan them")
-    try:
-        return master.check_manifests(load_reader_map(session, environment_id))
-    except ConfigDBSyncError as error:
-        return build_failed_check("manifests", error)
+    return master.check_manifests(load_reader_map(session, environment_id))
 
 
 def _check_peers(session: Session) -> Iterator[HealthCheck]:
@@ -248,14 +242,11 @@ def _check_peers(session: Session) -> Iterator[HealthCheck]:
 
 
 def _check_tenant_authentication(session: Session, definition: ServiceDefinition) -> HealthCheck:
-    try:
-        options = definition.parse_options(session.settings.services["tenants"])
-        # Use the same credentials as the service. On a master, the service cannot see this shell's OS_* variables or
-        # the credentials that were entered in the Fuel UI.
-        service_session = open_service_session() if session.master.read_admin_address() else session
-        credentials = read_public_credentials(service_session, options)
-    except ConfigDBSyncError as error:
-        return build_failed_check("tenants", error)
+    options = definition.parse_options(session.settings.services["tenants"])
+    # Use the same credentials as the service. On a master, the service cannot see this shell's OS_* variables or the
+    # credentials that were entered in the Fuel UI.
+    service_session = open_service_session() if session.master.read_admin_address() else session
+    credentials = read_public_credentials(service_session, options)
     return master.check_tenant_authentication(credentials, session.master.find_hosts(session.settings.nailgun))
 
 

@@ -35,16 +35,19 @@ class HealthCheck(msgspec.Struct, frozen=True):
     nodes: tuple[NodeHealth, ...] = ()
 
 
-def run_check(name: str, check: Callable[[], str | None]) -> HealthCheck:
+def run_check(name: str, check: Callable[[], HealthCheck | str | None]) -> HealthCheck:
     """Call ``check`` and convert its outcome to a ``HealthCheck``.
 
-    ``check`` must return a description on success, return None if the system is not used, or raise an error.
+    ``check`` must return a description on success, return None if the system is not used, or raise an error. For any
+    other outcome, it returns a ``HealthCheck`` itself.
     """
     try:
-        description = check()
+        outcome = check()
     except ConfigDBSyncError as error:
         return build_failed_check(name, error)
-    return HealthCheck(name, "skipped", "not used") if description is None else HealthCheck(name, "ok", description)
+    if isinstance(outcome, str):
+        return HealthCheck(name, "ok", outcome)
+    return outcome or HealthCheck(name, "skipped", "not used")
 
 
 def build_failed_check(name: str, error: ConfigDBSyncError) -> HealthCheck:
