@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import TypedDict, Unpack
 
 from configdb_sync.api.arguments import Key, Level, parse_level
 from configdb_sync.api.wiring.option_inspection import change_overrides
@@ -29,6 +30,14 @@ from configdb_sync.core.overrides.view import OverrideView
 from configdb_sync.errors import SettingsError
 
 _DOCUMENT_KINDS = (VALUES, OVERRIDES)
+
+
+class _WriteOptions(TypedDict):
+    """The arguments that every write of raw values or overrides passes on to ``raw_edits``."""
+
+    reason: str | None
+    new_key: bool
+    change_type: bool
 
 
 @dataclass(frozen=True)
@@ -312,10 +321,7 @@ def _write_assignments(
     data_source: str | None,
     kind: str,
     pairs: Sequence[tuple[Key | None, Json]],
-    *,
-    reason: str | None,
-    new_key: bool,
-    change_type: bool,
+    **options: Unpack[_WriteOptions],
 ) -> RawResult:
     """Write ``(key, value)`` pairs to the values or overrides (``kind``) at each of the levels."""
     if not pairs:
@@ -336,25 +342,8 @@ def _write_assignments(
             content, spelling = (value.parse(), value.spelling) if isinstance(value, YamlText) else (value, None)
             check_value((source,), content, max_bytes=MAX_JSON_BYTES)
             return raw_edits.replace_documents(
-                documents,
-                level_paths,
-                source,
-                kind,
-                content,
-                spelling=spelling,
-                new_key=new_key,
-                change_type=change_type,
-                reason=reason,
+                documents, level_paths, source, kind, content, spelling=spelling, **options
             )
         path = parse_key(key)
         assignments.append(raw_edits.Assignment(path, *unwrap_value(path, value)))
-    return raw_edits.set_keys(
-        documents,
-        level_paths,
-        data_source,
-        kind,
-        assignments,
-        new_key=new_key,
-        change_type=change_type,
-        reason=reason,
-    )
+    return raw_edits.set_keys(documents, level_paths, data_source, kind, assignments, **options)

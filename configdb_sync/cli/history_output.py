@@ -42,15 +42,18 @@ lazy from configdb_sync.core.sync.cleanup.stored_data import OUT_OF_REACH
 _REMOVING_ACTIONS = frozenset({"unset", "config del", "config rm-override"})
 
 
-class RunRow(msgspec.Struct, tag_field="type", tag="run"):
-    """A sync run. Counts such as ``uploads`` and ``writes`` are null if no report was stored for the run."""
-
+class _EntryRow(msgspec.Struct, tag_field="type"):
     id: str
     time: datetime
     environment: int
     kind: str
     author: str
     summary: str
+
+
+class RunRow(_EntryRow, tag="run"):
+    """A sync run. Counts such as ``uploads`` and ``writes`` are null if no report was stored for the run."""
+
     stage: str | None
     finished_at: datetime | None
     outcome: str
@@ -66,15 +69,9 @@ class RunRow(msgspec.Struct, tag_field="type", tag="run"):
     digest: str | None
 
 
-class ChangeRow(msgspec.Struct, tag_field="type", tag="change"):
+class ChangeRow(_EntryRow, tag="change"):
     """A history entry for a change that was made to rules or to raw ConfigDB documents."""
 
-    id: str
-    time: datetime
-    environment: int
-    kind: str
-    author: str
-    summary: str
     reason: str | None
     key_changes: tuple[KeyChange, ...]
 

@@ -36,15 +36,7 @@ from configdb_sync.cli.output import (
     show_notes,
 )
 from configdb_sync.cli.override_file import apply_overrides, export_overrides
-from configdb_sync.cli.override_flags import (
-    READ_SETTINGS,
-    RULE_SETTINGS,
-    change_type_option,
-    interpolate_option,
-    new_key_option,
-    new_node_option,
-    with_sync,
-)
+from configdb_sync.cli.override_flags import READ_SETTINGS, RULE_SETTINGS, validation_options, with_sync
 from configdb_sync.cli.override_output import (
     format_override_status,
     format_rule_change,
@@ -186,10 +178,7 @@ def _with_change_options(change_rules: Callable[..., ChangeResult]) -> Callable[
     metavar="NAME",
     help="Change only this data source.  [default: every data source that contains the key]",
 )
-@new_key_option
-@new_node_option
-@change_type_option
-@interpolate_option
+@validation_options
 @click.option("--replace", is_flag=True, help="Make a mapping drop the keys that it does not name.")
 @click.option("--force", is_flag=True, help="Take over keys that an overrides file or a tool has in the same scope.")
 def set_overrides(

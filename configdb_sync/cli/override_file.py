@@ -25,15 +25,7 @@ from configdb_sync.cli.options import (
     write_output_file,
 )
 from configdb_sync.cli.output import show_message, show_note, show_notes
-from configdb_sync.cli.override_flags import (
-    READ_SETTINGS,
-    RULE_SETTINGS,
-    change_type_option,
-    interpolate_option,
-    new_key_option,
-    new_node_option,
-    with_sync,
-)
+from configdb_sync.cli.override_flags import READ_SETTINGS, RULE_SETTINGS, validation_options, with_sync
 from configdb_sync.cli.override_output import show_changed_rules, show_rule_change, sync_changed_nodes
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.parse.file import OverridesFile
@@ -135,10 +127,7 @@ def _with_overrides_file(function: Callable[..., ExitCode]) -> Callable[..., Exi
 )
 @click.option("--exit-code", is_flag=True, help="Exit with status 10 if the rules differed from FILE.")
 @reason_option
-@new_key_option
-@new_node_option
-@change_type_option
-@interpolate_option
+@validation_options
 @output_option(ApplyOutput)
 def apply_overrides(
     env: Environment,

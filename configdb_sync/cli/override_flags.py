@@ -7,7 +7,13 @@ from typing import Any
 import click
 
 from configdb_sync.api.environment import Environment
-from configdb_sync.cli.options import BUS_SETTINGS, CONNECTION_SETTINGS, NAILGUN_SETTINGS, with_environment
+from configdb_sync.cli.options import (
+    BUS_SETTINGS,
+    CONNECTION_SETTINGS,
+    NAILGUN_SETTINGS,
+    combine_options,
+    with_environment,
+)
 from configdb_sync.errors import SettingsError
 
 READ_SETTINGS = (*CONNECTION_SETTINGS, "levels", "data_sources")
@@ -17,16 +23,16 @@ SYNC_ONLY_SETTINGS = ("writable", "parallel", "unsafe_share", "time_limit", "kee
 
 _sync_option = click.option("--sync", is_flag=True, help="Sync the affected nodes after making the change.")
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show the changes without making them.")
-new_key_option = click.option("--new-key", is_flag=True, help="Allow a key that no node contains or reads.")
-new_node_option = click.option(
-    "--new-node",
-    is_flag=True,
-    help="Allow a node or role that has not been synced yet. Also allow an option whose service is missing.",
+validation_options = combine_options(
+    click.option("--new-key", is_flag=True, help="Allow a key that no node contains or reads."),
+    click.option(
+        "--new-node",
+        is_flag=True,
+        help="Allow a node or role that has not been synced yet. Also allow an option whose service is missing.",
+    ),
+    click.option("--change-type", is_flag=True, help="Do not convert new values to the key's current type."),
+    click.option("--interpolate", is_flag=True, help="Accept references (%{...}, $name) in secrets."),
 )
-change_type_option = click.option(
-    "--change-type", is_flag=True, help="Do not convert new values to the key's current type."
-)
-interpolate_option = click.option("--interpolate", is_flag=True, help="Accept references (%{...}, $name) in secrets.")
 
 
 def with_sync[F: Callable[..., Any]](*setting_names: str, min_id: int = 1) -> Callable[[F], F]:
