@@ -177,7 +177,7 @@ class EnvironmentImport:
 
     def _pair_with_stored(
         self, entries: Iterable[DumpEntry], definition_ids: Mapping[str, int]
-    ) -> Iterator[tuple[DocumentAddress, str, Document, Document]]:
+    ) -> Iterator[tuple[DocumentAddress, str, dict[str, Json], Document]]:
         """Yield the address, the kind, and the dumped and the stored content of each document of these data sources."""
         reader = BatchReader(self._client, self._manifest.env)
         for levels, group in groupby(entries, attrgetter("levels")):

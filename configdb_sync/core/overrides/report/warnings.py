@@ -128,7 +128,7 @@ def _summarize_globals_warnings(warnings: Iterable[OverrideWarning]) -> dict[Ove
     for warning in warnings:
         if warning.kind in {WarningKind.GLOBALS_INPUT, WarningKind.GLOBALS_STALE}:
             groups[warning.kind, warning.message.partition("; ")[2]].append(warning)
-    summaries = {}
+    summaries: dict[OverrideWarning, str] = {}
     for (kind, advice), group in groups.items():
         keys = list(dict.fromkeys(format_key(warning.key) for warning in group))
         cause = "it computes other keys from" if kind is WarningKind.GLOBALS_INPUT else "earlier overrides remain in"
