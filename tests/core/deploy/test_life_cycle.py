@@ -55,6 +55,26 @@ def test_new_node_deploys_the_only_override_although_its_file_is_written_late(fu
     assert count_keys(world) == ((0, 3, 0) if source == "globals" else (0, 2, 1))
 
 
+@pytest.mark.parametrize("value", [{"default_log_levels.amqp": "INFO"}, {"default_log_levels": {"amqp": "INFO"}}])
+def test_new_node_deploys_the_other_names_of_a_key(fuel: FuelCloud, value: dict[str, Any]) -> None:
+    world = LifeCycle(fuel)
+    compute_globals = fuel.engine.actions["globals"]
+
+    def add_log_levels(node_id: str) -> None:
+        compute_globals(node_id)
+        if node_id != "master":
+            levels = {name: {"amqp": "WARN"} for name in ("default_log_levels", "nova::logging::default_log_levels")}
+            fuel.cloud.write(int(node_id), "globals", fuel.cloud.read(int(node_id), "globals") | levels)
+
+    fuel.engine.actions["globals"] = add_log_levels
+    world.deploy(force=True)
+    fuel.env.overrides.set_many(value, all_nodes=True)
+    node_id = world.add_node()
+    world.deploy()
+    assert fuel.cloud.read(node_id, "globals")["nova::logging::default_log_levels"] == {"amqp": "INFO"}
+    assert fuel.list_remaining() == ["1", "2"]
+
+
 @pytest.mark.sample("status", "watch")
 @pytest.mark.parametrize("command", ["status", "watch", "sync", "override list"])
 def test_reset_leaves_no_status_until_the_next_deployment(world: LifeCycle, command: str) -> None:

@@ -148,6 +148,7 @@ def find_first_usable_id(transactions: Sequence[Transaction], stage: Stage | Non
 
     A transaction can deploy only values that were synced before its ``globals`` task ran. The ``pre`` stage runs before
     that task, so its result is the running transaction. For any other sync, the result is the next transaction.
+    ``transitions.add_sync`` makes an exception for keys that are only in ``globals.yaml``.
     """
     running_id = find_running_id(transactions) if stage is Stage.PRE else 0
     return running_id or get_next_id(transactions)

@@ -70,6 +70,7 @@ class NodeObservation(NamedTuple):
             afterward. The deployment tracker sets this field.
         awaits_main_stage: The last deployment ended between the ``pre`` and ``main`` stages, so no service has read the
             files that it rewrote in between. The deployment tracker sets this field.
+        running_id: In the ``main`` stage, the transaction that runs it. The deployment tracker sets this field.
         inputs: The result of ``equivalent_nodes.digest_inputs`` after the sync. Empty if the result is uncertain.
         restored_keys: The keys that the sync had to write again, although their overrides had not changed since the
             previous sync.
@@ -84,6 +85,7 @@ class NodeObservation(NamedTuple):
     restored_keys: tuple[KeyObservation, ...] = ()
     expiries: frozenset[ExpiryForecast] = frozenset()
     awaits_main_stage: bool = False
+    running_id: int = 0
 
 
 class KeyTracker(Protocol):

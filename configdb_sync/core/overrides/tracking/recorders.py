@@ -28,6 +28,7 @@ lazy from configdb_sync.core.overrides.tracking.fuel_history import (
     find_nodes_awaiting_main_stage,
     find_wiped_nodes,
 )
+lazy from configdb_sync.fuel.nailgun.transactions import find_running_id
 
 if TYPE_CHECKING:
     from configdb_sync.fuel.nailgun.client import NailgunClient
@@ -138,9 +139,15 @@ class SyncTracker:
             restored = {
                 entry.node_id: nodes.get(entry.node_id, TrackedNode()) for entry in changed if entry.restored_keys
             }
-            since, wiped_ids, awaiting_ids = self._query_nailgun(watched, restored if self.stage is None else {})
+            since, running_id, wiped_ids, awaiting_ids = self._query_nailgun(
+                watched, restored if self.stage is None else {}
+            )
             changed = [
-                entry._replace(was_wiped=entry.node_id in wiped_ids, awaits_main_stage=entry.node_id in awaiting_ids)
+                entry._replace(
+                    was_wiped=entry.node_id in wiped_ids,
+                    awaits_main_stage=entry.node_id in awaiting_ids,
+                    running_id=running_id,
+                )
                 for entry in changed
             ]
             self.tracker.record_sync(changed, self.stage, since, watched)
@@ -152,23 +159,24 @@ class SyncTracker:
 
     def _query_nailgun(
         self, watched: Mapping[str, TrackedNode], restored: Mapping[str, TrackedNode]
-    ) -> tuple[int | None, Collection[str], Collection[str]]:
+    ) -> tuple[int | None, int, Collection[str], Collection[str]]:
         """Query Nailgun's deployment history.
 
         Returns:
-            The ID of the first transaction that can deploy the synced values, or None if it is unknown; the
-                ``watched`` nodes whose files Fuel may have rewritten since their last sync; and the ``restored`` nodes
-                whose last deployment ended before the ``main`` stage.
+            The ID of the first transaction that can deploy the synced values, or None if it is unknown;
+                ``NodeObservation.running_id``; the ``watched`` nodes whose files Fuel may have rewritten since their
+                last sync; and the ``restored`` nodes whose last deployment ended before the ``main`` stage.
         """
         try:
             if self.nailgun is not None:
                 transactions = self.nailgun.list_transactions(self.tracker.environment_id)
                 wiped_ids = find_wiped_nodes(self.nailgun, transactions, watched)
                 awaiting_ids = find_nodes_awaiting_main_stage(self.nailgun, transactions, restored)
-                return find_first_usable_id(transactions, self.stage), wiped_ids, awaiting_ids
+                running_id = find_running_id(transactions) if self.stage is Stage.MAIN else 0
+                return find_first_usable_id(transactions, self.stage), running_id, wiped_ids, awaiting_ids
         except ConfigDBSyncError as error:
             _LOG.warning(
                 "cannot read Nailgun's history, so the keys will not show as deployed until a later deployment: %s",
                 error,
             )
-        return None, watched, ()
+        return None, 0, watched, ()

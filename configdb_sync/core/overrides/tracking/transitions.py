@@ -22,6 +22,7 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.layers import BASE_SOURCES
 from configdb_sync.core.inventory.keys import KeyIndex, is_prefix
+from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.overrides.tracking.observations import KeyObservation, NodeObservation
 from configdb_sync.core.overrides.tracking.states import (
     NO_OVERRIDE,
@@ -103,7 +104,10 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
         if not observation.was_wiped and observed.key in changed_with_parents:
             is_lost = False  # The file has changed because of a rule inside the mapping.
         if old is None or old.digest != observed.digest or is_lost:
-            entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), since)
+            # The `globals` task does not read its own file, which a new node has only after the `pre` stage.
+            is_in_time = observation.running_id and observed.changed_sources == {GLOBALS}
+            first_id = observation.running_id if is_in_time else since
+            entry = reset_key(_build_entry(old, observed, is_new_node=observation.is_new), first_id)
             new_keys.append(entry if stage else _follow_original_lines(old, entry, observed))
         elif old.is_unread != observed.is_unread:
             # No deployment can have applied the override while Hiera did not read its files.
