@@ -49,8 +49,9 @@ class RunSession:
             journal = self._open_journal()
             journal.begin()
             try:
-                approved_changes = self._load_approved_changes(deadline)
-                report = replace(self.run, deadline=deadline).sync(journal, self.progress, approved_changes)
+                report = replace(self.run, journal=journal, deadline=deadline).sync(
+                    self.progress, self._load_approved_changes(deadline)
+                )
             except ConfigDBSyncError as error:
                 exit_code = get_exit_code(error)
                 if self._is_invocation_error(exit_code):

@@ -7,6 +7,7 @@ changes would differ from the reviewed changes. It checks this before it starts,
 ``ExpectedPlan``).
 """
 
+import hashlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
@@ -14,7 +15,8 @@ from typing import Self
 
 import msgspec
 
-from configdb_sync.basics.common.jsonvalues import Serializable, dumps_canonical, hash_value
+from configdb_sync.basics.common.jsonvalues import Serializable, dumps_canonical
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.data_sources import NodeMap
 from configdb_sync.core.inventory.nodes import Node
@@ -240,13 +242,18 @@ class Plan(NoTruthValue):
             sorted(change_rows, key=dumps_canonical),
             unsafe_rows,
         ]
-        return hash_value(content)[:16]
+        return hashlib.sha256(dumps_canonical(content).encode("ascii")).hexdigest()[:16]
 
 
 def is_outage(plans: Iterable[NodePlan], missing_ids: Collection[str]) -> bool:
     """Return whether an environment has deployed nodes, but none of them was reached."""
     deployed = [plan for plan in plans if not (plan.is_undeployed and plan.is_skipped)]
     return bool(deployed or missing_ids) and not any(plan.is_reached for plan in deployed)
+
+
+def sort_node_plans(plans: Iterable[NodePlan]) -> tuple[NodePlan, ...]:
+    """Sort node plans by node ID in natural order."""
+    return tuple(sorted(plans, key=lambda plan: natural_sort_key(plan.node)))
 
 
 ChangeSignature = tuple[str | None, ...]

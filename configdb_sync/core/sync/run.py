@@ -43,7 +43,7 @@ from configdb_sync.core.sync.limits import Deadline
 from configdb_sync.core.sync.node_steps import plan_node
 from configdb_sync.core.sync.options import Accept, RunOptions
 from configdb_sync.core.sync.owners import Owners
-from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan
+from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 from configdb_sync.core.sync.read.context import DocumentSource, RunContext, RunInputs
@@ -114,6 +114,7 @@ class Run(RunInputs):
 
     Attributes:
         masker: Masks secrets. Its ``secret_fields`` come from Nailgun, and ``sync`` stores them in ConfigDB.
+        journal: Records each finished node, and determines the order in which nodes are processed.
         deadline: The time limit, or None for no limit.
         can_forget_nodes: Whether removed nodes can be detected reliably. If so, hints may suggest ``node forget``.
         tracker: Tracks the deployment state of the overrides that the sync writes.
@@ -125,6 +126,7 @@ class Run(RunInputs):
     masker: Masker
     listener: ProgressListener
     clock: Clock
+    journal: RunJournal | None = None
     deadline: Deadline | None = None
     owners: Owners
     source: DocumentSource = field(default_factory=FileSource)
@@ -171,30 +173,32 @@ class Run(RunInputs):
         return PrintablePlan(
             self.options.environment,
             context.remote.planned_change,
-            tuple(sorted(plans, key=lambda plan: natural_sort_key(plan.node))),
+            sort_node_plans(plans),
             warnings,
             tuple(node_id for node_id in missing_ids if node_id not in removed_ids),
             seen_digests=seen_digests,
             removed_ids=removed_ids,
         )
 
-    def sync(self, journal: RunJournal, progress: RunProgress, approved_changes: frozenset[UnsafeChange]) -> Report:
-        """Sync the nodes and return the report.
-
-        ``journal`` determines the order of the nodes. It and ``progress`` are updated as each node finishes.
+    def sync(
+        self, progress: RunProgress | None = None, approved_changes: frozenset[UnsafeChange] = frozenset()
+    ) -> Report:
+        """Sync the nodes and return the report. ``progress`` is updated as each node finishes.
 
         Before processing starts, this can raise the same errors as ``plan``. It also raises ``PlanChangedError`` if the
         plan does not match ``options.plan_digest``. Later errors are included in the report instead of being raised.
         """
         options = self.options
+        stage = None if options.stage is None else options.stage.value
+        progress = progress or RunProgress(self.run_id, options.environment, self.clock, stage)
         expected_plan = None
         if options.plan_digest is not None:
             # Each node is changed as soon as it is planned, so checking the complete plan requires a separate pass.
             plan = replace(self, listener=NullListener()).plan()
             expected_plan = pin_plan(plan, options.plan_digest, approved_changes)
 
-        context, node_ids = self._prepare_sync(journal, approved_changes)
-        progress.start(node_ids, context.remote)
+        context, node_ids = self._prepare_sync(approved_changes)
+        progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
         context.remote.register_with_owners()
         context.remote.store_secret_fields()
         with self.optional_steps.attempt(Step.STATUS):
@@ -218,7 +222,7 @@ class Run(RunInputs):
                 # No more nodes are started, but the nodes in progress will finish and must still be recorded.
                 progress.stop(outcome)
                 continue
-            self._record_node(journal, progress, node_id, outcome)
+            self._record_node(progress, node_id, outcome)
         self._store_results(context, progress, node_ids)
         if options.accept is Accept.NODE and context.remote.bookkeeping_id and progress.fatal_error is None:
             try:
@@ -229,13 +233,14 @@ class Run(RunInputs):
         failpoints.hit("run-done")
         return progress.build_report()
 
-    def _prepare_sync(self, journal: RunJournal, approved: frozenset[UnsafeChange]) -> tuple[RunContext, list[str]]:
+    def _prepare_sync(self, approved_changes: frozenset[UnsafeChange]) -> tuple[RunContext, list[str]]:
         """Return the run's context, and the IDs of the nodes to sync in order."""
         node_ids = list(self.nodes.list_ids())
-        # A run may reach its time limit, so the nodes that have waited longest go first.
-        with self.optional_steps.guard(Step.HISTORY):
-            node_ids = journal.sort_by_last_sync(node_ids)
-        context, node_ids = self._create_context_and_select_nodes(node_ids, approved, is_plan=False)
+        if self.journal is not None:
+            # A run may reach its time limit, so the nodes that have waited longest go first.
+            with self.optional_steps.guard(Step.HISTORY):
+                node_ids = self.journal.sort_by_last_sync(node_ids)
+        context, node_ids = self._create_context_and_select_nodes(node_ids, approved_changes, is_plan=False)
         storage, rules = context.remote.overrides, context.rules
         if rules.rule_set.unfinished or rules.is_converted:
             # Converted raw overrides must be stored before their blocks are replaced. An interrupted change can wait,
@@ -253,24 +258,25 @@ class Run(RunInputs):
                 with self.open_editor(check_writable=context.remote.check_name) as editor:
                     editor.change_holds(HoldRequest(HoldEditor.update))
                 rules.reload(storage)
-        with self.optional_steps.guard(Step.HISTORY):
-            journal.record_selection(node_ids)
+        if self.journal is not None:
+            with self.optional_steps.guard(Step.HISTORY):
+                self.journal.record_selection(node_ids)
         if self.tracker is not None:
             with self.optional_steps.attempt(Step.TRACKING):
                 context = replace(context, tracked_keys=self.tracker.load_digests())
         return context, node_ids
 
-    def _record_node(self, journal: RunJournal, progress: RunProgress, node_id: str, report: NodeReport) -> None:
+    def _record_node(self, progress: RunProgress, node_id: str, report: NodeReport) -> None:
         """Record a finished node immediately, so that its result is preserved even if the process is killed."""
         self.listener.on_node_done(node_id, len(report.problems), has_changes=report.plan.has_changes)
         progress.add_node(node_id, report)
-        if not report.plan.is_skipped:
+        if not report.plan.is_skipped and self.journal is not None:
             with self.optional_steps.guard(Step.HISTORY):
                 problems = [
                     Problem.from_error(error, self.options.environment, is_from_plan=error in report.plan.problems)
                     for error in report.failures
                 ]
-                journal.record_node(report.journal_entry, problems)
+                self.journal.record_node(report.journal_entry, problems)
 
     def _store_results(self, context: RunContext, progress: RunProgress, node_ids: list[str]) -> None:
         """Store the node index, tracked keys, fingerprints and FQDNs after all nodes have been processed."""
