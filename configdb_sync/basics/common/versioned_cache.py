@@ -22,6 +22,9 @@ class VersionedCache:
         self._entries: LRUCache[Hashable, _Entry] = LRUCache(max_entries)
         self._lock = threading.Lock()
 
+    def __deepcopy__(self, _memo: object) -> VersionedCache:
+        return self  # Locks cannot be copied, and the versions make the entries safe to share.
+
     def get_or_compute[T](self, key: Hashable, version: object, compute: Callable[[], T]) -> T:
         """Return the value for ``key`` at this version. Concurrent callers wait for one computation.
 
