@@ -22,6 +22,7 @@ from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, Target, iter_rule_leaves, list_keys
+from configdb_sync.core.overrides.render.derived_values import omit_other_names
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, is_for_missing_service, render
 from configdb_sync.core.overrides.report.effects import combine_states, compute_removal_states, compute_state
@@ -253,10 +254,10 @@ class OverrideView:
         if nodes is None and len({node.id for node in representatives.values()}) < len(self.inventory.nodes):
             masker = self.add_all_secrets(masker, rule_set, rules)
         statuses = [self._build_status(rule, node_states, masker) for rule in rules]
-        statuses += (
-            OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in sorted(removed_states.items())
+        removals = omit_other_names(
+            {key: states for key, states in removed_states.items() if keys is None or key[0] in keys}
         )
-        statuses = [status for status in statuses if keys is None or status.key[0] in keys]
+        statuses += (OverrideStatus(RemovedOverride(key), ABSENT, states) for key, states in removals.items())
         return [replace(status, nodes=share_by_group(representatives, status.nodes)) for status in statuses]
 
     def adopt(self, rule_set: RuleSet, paths: Iterable[LevelPath] | None = None) -> Adoption:

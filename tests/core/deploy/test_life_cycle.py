@@ -74,6 +74,9 @@ def test_new_node_deploys_the_other_names_of_a_key(fuel: FuelCloud, value: dict[
     assert fuel.cloud.read(node_id, "globals")["nova::logging::default_log_levels"] == {"amqp": "INFO"}
     assert fuel.list_remaining() == ["1", "2"]
     assert fuel.cloud.cli("watch").out.count("is synced but not deployed") == 1
+    fuel.env.overrides.clear()
+    fuel.cloud.sync()
+    assert fuel.cloud.cli("override", "list").out.count("default_log_levels") == 1
 
 
 @pytest.mark.sample("status", "watch")

@@ -8,6 +8,7 @@ removed, until the task runs again.
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from functools import lru_cache
+from itertools import product
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -299,6 +300,15 @@ def list_other_names(key: KeyPath) -> list[KeyPath]:
     input_key = (*_INPUTS_BY_COPY[copy_path], *key[len(copy_path) :])
     is_read = any(is_prefix(tuple(name.split(".")), input_key) for name in _INPUTS_WITH_OTHER_READERS)
     return [input_key] if is_read else []
+
+
+def omit_other_names[T](entries: Mapping[KeyPath, Mapping[str, T]]) -> dict[KeyPath, dict[str, T]]:
+    """Sort entries by key, and omit the other names of each node's keys, so that a setting is listed once."""
+    kept = {key: dict(entries[key]) for key in sorted(entries)}
+    for key, by_node in kept.items():
+        for name, node_id in product(list_other_names(key), by_node):
+            kept.get(name, {}).pop(node_id, None)
+    return {key: by_node for key, by_node in kept.items() if by_node}
 
 
 def select_affected_patterns(

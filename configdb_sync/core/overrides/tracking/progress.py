@@ -3,12 +3,11 @@
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import product
 
 import msgspec
 
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
-from configdb_sync.core.overrides.render.derived_values import list_other_names
+from configdb_sync.core.overrides.render.derived_values import omit_other_names
 from configdb_sync.core.overrides.tracking.states import HELD, DeploymentState, KeyDeployment, NodeState, State
 
 _STATE_ORDER = (State.DEPLOYED, State.SYNCED, State.PENDING, State.SHADOWED, HELD, State.BLOCKED, State.MISSING)
@@ -72,18 +71,12 @@ class DeploymentSummary:
         return ((node_id, entry) for node_id, entries in self.keys.items() for entry in entries)
 
     def group_waiting(self) -> dict[KeyPath, dict[str, KeyDeployment]]:
-        """Map each key that is known to need a deployment to its ``KeyDeployment`` entries, by node ID.
-
-        The other names of a key are omitted where the key itself is waiting, so that one setting is listed once.
-        """
+        """Map each key that is known to need a deployment to its ``KeyDeployment`` entries, by node ID."""
         groups: dict[KeyPath, dict[str, KeyDeployment]] = defaultdict(dict)
         for node_id, entry in self.iter_keys():
             if entry.state is DeploymentState.WAITING:
                 groups[entry.key][node_id] = entry
-        for key in sorted(groups):
-            for name, node_id in product(list_other_names(key), groups[key]):
-                groups[name].pop(node_id, None)
-        return {key: entries for key, entries in sorted(groups.items()) if entries}
+        return omit_other_names(groups)
 
     def list_waiting_names(self, omitted_names: Collection[str] = ()) -> list[str]:
         """Return the names of the keys that await ``deploy``. Removed overrides have the suffix "(reverted)"."""
