@@ -1,6 +1,7 @@
 """One version of configdb-sync with a cloud of its own, whose commands and requests are measured in CPU seconds."""
 
 import json
+import math
 import os
 import re
 import subprocess
@@ -22,6 +23,7 @@ from benchmarks.wide_cases import Case, build_rule_sets
 
 CHECKOUT = Path(__file__).resolve().parents[1]
 _PYTHON_PREAMBLE = f"from configdb_sync.api import Workspace\nenv = Workspace('state').environment({ENVIRONMENT_ID})\n"
+_IDLE_SECONDS = 0.03
 _ID_NAMES = {"POST /components": "component", "POST /resource_definitions": "definition"}
 
 
@@ -127,7 +129,7 @@ class Service:
             headers |= {"Content-Type": "application/json"}
         start = self._read_cpu_seconds()
         response = self.session.request(method, self.url + path, data=body, headers=headers, allow_redirects=False)
-        seconds = self._read_cpu_seconds() - start
+        seconds = self._wait_until_idle() - start
         if (0 if response.ok else response.status_code) != case.outcome:
             raise CaseError(f"{case} returned {response.status_code}: {response.text[:500]}")
         if case.text in _ID_NAMES:
@@ -135,6 +137,14 @@ class Service:
         if method == "GET" and "ETag" in response.headers:
             self.etags[case] = response.headers["ETag"]
         return seconds
+
+    def _wait_until_idle(self) -> float:
+        """Return the server's CPU seconds so far, once it has finished the work that it does after a response."""
+        earlier, latest = -math.inf, self._read_cpu_seconds()
+        while latest - earlier > _IDLE_SECONDS / 100:
+            time.sleep(_IDLE_SECONDS)
+            earlier, latest = latest, self._read_cpu_seconds()
+        return latest
 
     def _read_cpu_seconds(self) -> float:
         workers = Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split()
