@@ -78,6 +78,8 @@ class OverrideWarning:
     Attributes:
         scope: The rule's scope, if the warning is about the state of an override.
         data_source: The only data source that the warning concerns, if any.
+        advice: The end of the message, if the warning asks for Fuel's ``globals`` task. Warnings with the same kind and
+            advice can share a line.
     """
 
     kind: WarningKind
@@ -85,6 +87,7 @@ class OverrideWarning:
     message: str
     scope: Scope | None = None
     data_source: str | None = None
+    advice: str = ""
 
 
 def find_state_warnings(rendering: Rendering, overrides: Iterable[Rule] | None = None) -> Iterator[OverrideWarning]:
@@ -126,8 +129,8 @@ def _summarize_globals_warnings(warnings: Iterable[OverrideWarning]) -> dict[Ove
     """Return a shared message for the warnings that ask for the ``globals`` task and differ only in their cause."""
     groups = defaultdict(list)
     for warning in warnings:
-        if warning.kind in {WarningKind.GLOBALS_INPUT, WarningKind.GLOBALS_STALE}:
-            groups[warning.kind, warning.message.partition("; ")[2]].append(warning)
+        if warning.advice:
+            groups[warning.kind, warning.advice].append(warning)
     summaries: dict[OverrideWarning, str] = {}
     for (kind, advice), group in groups.items():
         keys = list(dict.fromkeys(format_key(warning.key) for warning in group))
@@ -295,15 +298,15 @@ def find_globals_input_warnings(
             changed_keys = [path for old, new in blocks for path in find_changed_paths(old, new, (key,))]
             derived_keys = select_affected_patterns(patterns, changed_keys, globals_keys)
         if changed_sources and derived_keys:
-            message = f"{_GLOBALS_MUST_RUN}: it computes {', '.join(derived_keys)} from {key}"
-            if changed_sources.isdisjoint(BASE_SOURCES):
-                message += (
-                    f"; from Fuel 9.2 on, the task ignores {min(changed_sources)}, so override the key in a base file,"
-                    " such as astute.yaml, instead"
+            ignored_source = min(changed_sources) if changed_sources.isdisjoint(BASE_SOURCES) else None
+            advice = _GLOBALS_HINT
+            if ignored_source:
+                advice = (
+                    f"from Fuel 9.2 on, the task ignores {ignored_source}, so override the key in a base file, such as"
+                    " astute.yaml, instead"
                 )
-                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message, data_source=min(changed_sources))
-            else:
-                yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), f"{message}; {_GLOBALS_HINT}")
+            message = f"{_GLOBALS_MUST_RUN}: it computes {', '.join(derived_keys)} from {key}; {advice}"
+            yield OverrideWarning(WarningKind.GLOBALS_INPUT, (key,), message, data_source=ignored_source, advice=advice)
 
 
 def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]:
@@ -319,10 +322,6 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
             )
             yield OverrideWarning(WarningKind.HELD_BACK, rule.key, message, data_source=source)
     for copy in find_stale_copies(rendering.data.globals_copies, rendering.effective):
-        message = (
-            f"{_GLOBALS_MUST_RUN}: {format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
-            f" of {format_key(copy.input_key)}; {_GLOBALS_HINT}"
-        )
         sources = [
             block.data_source
             for block in rendering.data.hiding_blocks
@@ -330,12 +329,15 @@ def find_stale_value_warnings(rendering: Rendering) -> Iterator[OverrideWarning]
             and (value := get_value(rendering.effective, (block.data_source, *copy.key))) is not ABSENT
             and compute_digest(value) == copy.digest
         ]
+        advice = _GLOBALS_HINT
         if sources:
-            message += (
+            advice += (
                 f". The task does not update the same value in {format_names(sources)}, so override"
                 f" {format_key(copy.key)} as well"
             )
-        yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message)
+        cause = f"{format_key(copy.key)} in {GLOBALS} still comes from an earlier override"
+        message = f"{_GLOBALS_MUST_RUN}: {cause} of {format_key(copy.input_key)}; {advice}"
+        yield OverrideWarning(WarningKind.GLOBALS_STALE, copy.key, message, advice=advice)
 
 
 def find_changed_lists(data: NodeData, rule: Rule, previous_values: Documents) -> Iterator[ChangedList]:
