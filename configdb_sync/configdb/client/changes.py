@@ -96,9 +96,14 @@ def read_document(client: ConfigDBClient, address: DocumentAddress, kind: str) -
     if that version is too new for this release.
     """
     document, _ = client.get_with_etag(address.env, address.levels, address.definition, kind)
+    check_format(address, kind, document)
+    return document
+
+
+def check_format(address: DocumentAddress, kind: str, document: Document) -> None:
+    """Raise ``NewerFormatError`` if a stored document is configdb-sync's own metadata, from a newer release."""
     if stored_format := get_stored_format(address.data_source, address.levels, kind):
         stored_format.check(document)
-    return document
 
 
 def list_versions(client: ConfigDBClient, address: DocumentAddress, kind: str) -> list[DocumentVersion]:
@@ -169,8 +174,7 @@ def update_document(
             current_document, etag = client.get_with_etag(address.env, address.levels, address.definition, kind)
         if rejected_change is not None and is_json_equal(current_document, rejected_change.after):
             return rejected_change  # the write succeeded but its response was lost, so the retry was rejected
-        if stored_format is not None:
-            stored_format.check(current_document)
+        check_format(address, kind, current_document)
         new_document = transform(current_document)
         if stored_format is not None and not is_json_equal(current_document, new_document):
             new_document = stored_format.add_version(new_document)

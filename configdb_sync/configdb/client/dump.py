@@ -24,7 +24,7 @@ from configdb_sync.basics.common.redaction import describe_validation_error
 from configdb_sync.basics.common.staging import create_staging_directory
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.configdb.client.batch_reader import BatchReader
-from configdb_sync.configdb.client.changes import get_stored_format, require_environment
+from configdb_sync.configdb.client.changes import check_format, get_stored_format, require_environment
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import OVERRIDES, VALUES, Component, DocumentAddress, StoredEnvironment
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, SettingsError
@@ -188,8 +188,7 @@ class EnvironmentImport:
                 )
                 for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
                     stored = reader.read(levels, address.definition, kind).document
-                    if stored_format := get_stored_format(entry.data_source, levels, kind):
-                        stored_format.check(stored)
+                    check_format(address, kind, stored)
                     yield address, kind, document, stored
 
     def _check_levels_match(self, environment: StoredEnvironment) -> None:
