@@ -19,10 +19,10 @@ This module performs no I/O.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, fields, replace
 from datetime import datetime
-from typing import Annotated, Protocol
+from typing import Annotated
 
 import msgspec
 
@@ -100,15 +100,13 @@ def is_outdated(rules_document: Document) -> bool:
     return rules_document.get(formats.RULES.key) in range(1, formats.RULES.version)
 
 
-class StoredOverrides(Protocol):
-    """The part of ``OverrideStorage`` that provides the data for a conversion."""
+def convert_rules(
+    document: Document, read_old_raw_blocks: Callable[[RuleSet, Collection[str]], OldRawBlocks], now: datetime
+) -> RuleSet:
+    """Parse a rules document of an earlier format. Raises ``DamagedRulesError``.
 
-    def read_old_raw_blocks(self, rule_set: RuleSet, keys: Collection[str]) -> OldRawBlocks:
-        """Return the stored raw overrides, with the nodes' data for them and for the top-level ``keys``."""
-
-
-def convert_rules(document: Document, storage: StoredOverrides, now: datetime) -> RuleSet:
-    """Parse a rules document of an earlier format. Raises ``DamagedRulesError``."""
+    See ``OverrideStorage`` for ``read_old_raw_blocks``.
+    """
     document = formats.RULES.add_version(document)
     if "holds" in document:
         rule_set, holds = RuleSet.from_document(document), parse_stored(document["holds"], list[_Version4Hold])
@@ -127,7 +125,7 @@ def convert_rules(document: Document, storage: StoredOverrides, now: datetime) -
     rule_set = replace(rule_set, rules=_replace_mappings(rule_set.rules), history=history, holds=())
     mappings = [rule for rule in rule_set.rules if rule.replace]
     keys = {key[0] for key in (*(key for hold in holds for key in hold.keys), *(rule.key for rule in mappings))}
-    old = storage.read_old_raw_blocks(rule_set, keys)
+    old = read_old_raw_blocks(rule_set, keys)
     rule_set = replace(
         rule_set,
         rules=tuple(sorted([*rule_set.rules, *old.convert(rule_set.rules, now)], key=lambda rule: rule.precedence)),

@@ -23,7 +23,6 @@ from configdb_sync.basics.common.jsonvalues import (
     Json,
     JsonOrAbsent,
     dumps,
-    hash_value,
     is_json_equal,
 )
 from configdb_sync.basics.common.masking import Masker
@@ -90,7 +89,6 @@ class OverrideStorage:
     environment_id: int
     definitions: Mapping[str, int]
     clock: Clock = field(default_factory=SystemClock)
-    _converted: dict[str, RuleSet] = field(default_factory=dict, init=False, repr=False, compare=False)
     _last_parsed: list[tuple[Document, RuleSet]] = field(
         default_factory=lambda: [({}, NO_RULES)], init=False, repr=False, compare=False
     )
@@ -117,8 +115,9 @@ class OverrideStorage:
 
     @property
     def has_converted_rules(self) -> bool:
-        """Whether this object has read a rules document of an earlier format."""
-        return bool(self._converted)
+        """Whether the rules that this object has last read are stored in an earlier format."""
+        document, _ = self._last_parsed[0]
+        return conversion.is_outdated(document)
 
     @property
     def archive(self) -> HistoryArchive:
@@ -156,16 +155,16 @@ class OverrideStorage:
 
     def parse_rules(self, document: Document) -> RuleSet:
         """Parse a rules document of any format. Raises ``DamagedRulesError`` or ``NewerFormatError``."""
-        if not conversion.is_outdated(document):
-            # A command reads the rules several times. The client then returns the same blocks, which compare quickly.
-            last_document, rule_set = self._last_parsed[0]
-            if not is_json_equal(document, last_document):
-                _, rule_set = self._last_parsed[0] = document, RuleSet.from_document(document)
-            return rule_set
-        # The conversion reads every level, so it is not repeated.
-        if (digest := hash_value(document)) not in self._converted:
-            self._converted[digest] = conversion.convert_rules(document, self, self.clock.now())
-        return self._converted[digest]
+        # A command reads the rules several times, and a conversion reads every level. The client returns the same
+        # blocks each time, which compare quickly.
+        last_document, rule_set = self._last_parsed[0]
+        if not is_json_equal(document, last_document):
+            if conversion.is_outdated(document):
+                rule_set = conversion.convert_rules(document, self.read_old_raw_blocks, self.clock.now())
+            else:
+                rule_set = RuleSet.from_document(document)
+            self._last_parsed[0] = document, rule_set
+        return rule_set
 
     def read_rules_for_levels(self, level_paths: Iterable[LevelPath]) -> RuleSet:
         """Return the rules. Raises ``DamagedRulesError`` if the rules document is unreadable or has been lost.
