@@ -115,14 +115,14 @@ class Rule:
 
     Equality ignores ``author`` and ``created_at``.
 
-    The storage format, equality, the history and the overrides file are all derived from the fields of this class.
-    ``tests/core/overrides/test_rule_fields.py`` reports any output that is missing a field. A new field must have a
-    default, which is used for previously stored rules. A field's ``description`` appears in the JSON Schema of the
-    overrides file.
+    The storage format, equality and the history are derived from the fields of this class.
+    ``tests/core/overrides/test_rule_fields.py`` reports any output that is missing a field, such as the overrides file.
+    A new field must have a default, which is used for previously stored rules.
 
     Attributes:
         value: Any JSON value. None if ``remove`` is true.
         remove: Remove the key instead of setting it.
+        data_source: The only data source to change, or None for every source that provides the key.
         expires_at: The time at which the rule expires, or None for a permanent rule.
         manager: The name of the overrides file that declares the rule.
         sensitive: Mask the value wherever it is shown.
@@ -138,17 +138,14 @@ class Rule:
     key: Annotated[KeyPath, msgspec.Meta(min_length=1)]
     value: Json = field(repr=False)
     remove: bool = False
-    data_source: Annotated[
-        str | None,
-        msgspec.Meta(description="Change only this data source, instead of every source that provides the key."),
-    ] = None
-    reason: Annotated[str | None, msgspec.Meta(description="Why the rule exists.")] = None
+    data_source: str | None = None
+    reason: str | None = None
     author: str
     created_at: Timestamp
     expires_at: Timestamp | None = None
     manager: str | None = None
     sensitive: bool = False
-    replace: Annotated[bool, msgspec.Meta(description="Drop the keys that the mapping does not name.")] = False
+    replace: bool = False
     sent: dict[str, Json] | None = field(default=None, repr=False)
     parent: KeyPath = ()
     implied: tuple[tuple[KeyPath, KeyPath], ...] = ()

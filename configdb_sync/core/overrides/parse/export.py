@@ -22,7 +22,6 @@ from configdb_sync.core.overrides.parse.file import (
     check_name,
     encode_value,
     format_file,
-    get_copied_fields,
 )
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import is_for_missing_service, render
@@ -92,7 +91,9 @@ def build_entry(proposal: Proposal, variable: str | None = None) -> Entry:
         new_node=proposal.new_node,
         change_type=proposal.change_type,
         interpolate=proposal.interpolate,
-        **get_copied_fields(rule),
+        data_source=rule.data_source,
+        reason=rule.reason,
+        replace=rule.replace,
     )
 
 

@@ -6,10 +6,10 @@ The format is described in docs/reference/overrides.md. This module performs no 
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import dataclass, field, replace
 from datetime import date
 from pathlib import Path
-from typing import Annotated, Any, Literal, cast, get_type_hints
+from typing import Annotated, Literal
 
 import msgspec
 from msgspec import UNSET, Meta
@@ -22,7 +22,6 @@ from configdb_sync.basics.common.yaml_input import InvalidYamlError, check_space
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.configdb.client import typed
-from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.options.openstack_config import (
     OpenStackConfig,
     is_openstack_config,
@@ -31,16 +30,6 @@ from configdb_sync.core.overrides.options.openstack_config import (
 from configdb_sync.errors import SettingsError
 
 _MAX_NAME_LENGTH = 200
-
-_TRANSLATED_FIELDS = frozenset({"scope", "key", "value", "remove", "expires_at", "sensitive"})
-"""The rule fields that have a different name or form in an overrides file."""
-_IMPLIED_FIELDS = frozenset({"author", "created_at", "manager", "sent", "parent", "implied"})
-"""The rule fields that are not in an overrides file, and are filled in when the file is applied."""
-_COPIED_FIELDS = [member for member in fields(Rule) if member.name not in _TRANSLATED_FIELDS | _IMPLIED_FIELDS]
-"""The rule fields, such as ``reason``, that are copied unchanged to and from an overrides file.
-
-The list is computed so that the file format automatically includes any field that is added to ``Rule``.
-"""
 
 
 @dataclass(eq=False)
@@ -63,17 +52,6 @@ class Reference(msgspec.Struct, frozen=True, omit_defaults=True):
         return f"the file {self.file}" if self.file else f"the variable {self.env}"
 
 
-def _add_copied_fields[StructT: msgspec.Struct](base: type[StructT]) -> type[StructT]:
-    """Return a subclass of the same name that also has ``_COPIED_FIELDS``, with their types and defaults."""
-    types = get_type_hints(Rule, include_extras=True)
-    declarations = [(member.name, types[member.name], member.default) for member in _COPIED_FIELDS]
-    subclass = msgspec.defstruct(
-        base.__name__, declarations, bases=(base,), module=__name__, namespace={"__doc__": base.__doc__}, kw_only=True
-    )
-    return cast("type[StructT]", subclass)
-
-
-@_add_copied_fields
 class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
     """One rule. Specify exactly one of 'all', 'role' and 'node', and exactly one of 'value' and 'remove'."""
 
@@ -91,6 +69,11 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     )
     change_type: Annotated[bool, Meta(description="Do not convert the value to the type it replaces.")] = False
     interpolate: Annotated[bool, Meta(description="Accept %{...} and $name as references, even in a secret.")] = False
+    data_source: Annotated[
+        str | None, Meta(description="Change only this data source, instead of every source that provides the key.")
+    ] = None
+    reason: Annotated[str | None, Meta(description="Why the rule exists.")] = None
+    replace: Annotated[bool, Meta(description="Drop the keys that the mapping does not name.")] = False
 
     def __post_init__(self) -> None:
         if [self.all, self.role is not None, self.node is not None].count(True) != 1:
@@ -235,11 +218,6 @@ def check_name(name: str) -> None:
             f"{name[:_MAX_NAME_LENGTH]!a} is not a valid name for an overrides file or rule set",
             hint=f"use 1 to {_MAX_NAME_LENGTH} printable characters",
         )
-
-
-def get_copied_fields(source: Rule | Entry) -> dict[str, Any]:
-    """Return the fields that are copied unchanged between a rule and its file entry, by name."""
-    return {member.name: getattr(source, member.name) for member in _COPIED_FIELDS}
 
 
 def decode_value(encoded_value: Json) -> Json | Reference:

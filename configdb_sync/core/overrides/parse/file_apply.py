@@ -30,7 +30,6 @@ from configdb_sync.core.overrides.parse.file import (
     Reference,
     add_location_to_errors,
     decode_value,
-    get_copied_fields,
     parse_file,
 )
 from configdb_sync.core.overrides.parse.file_edit import FileEdit
@@ -84,7 +83,7 @@ def check_overrides_file(file: OverridesFile) -> None:
             key = parse_key(entry.key)
             expires_at = None if entry.until is None else parse_expiry(entry.until)
             parse_names(entry.role, "role")
-            check_reason(get_copied_fields(entry)["reason"])
+            check_reason(entry.reason)
             if entry.remove:
                 check_target(key, ABSENT)
             elif not isinstance(value := decode_value(entry.value), Reference):
@@ -193,7 +192,9 @@ def _build_proposal(
         expires_at=expires_at,
         manager=file.content.name,
         sensitive=sensitive,
-        **get_copied_fields(entry),
+        data_source=entry.data_source,
+        reason=entry.reason,
+        replace=entry.replace,
     )
     return Proposal(
         rule,
