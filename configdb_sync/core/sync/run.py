@@ -35,8 +35,8 @@ from configdb_sync.core.overrides.parse.disputed_values import accept_disputed_v
 from configdb_sync.core.overrides.plan.hold_editor import HoldEditor, may_need_update
 from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.report.warnings import OverrideWarning
-from configdb_sync.core.overrides.tracking.observations import KeyTracker
 from configdb_sync.core.overrides.tracking.pending import digest_files
+from configdb_sync.core.overrides.tracking.recorders import SyncTracker
 from configdb_sync.core.overrides.tracking.states import KeyCheck
 from configdb_sync.core.sync.decide.override_warnings import find_orphan_warnings
 from configdb_sync.core.sync.limits import Deadline
@@ -131,7 +131,7 @@ class Run(RunInputs):
     owners: Owners
     source: DocumentSource = field(default_factory=FileSource)
     can_forget_nodes: bool = True
-    tracker: KeyTracker | None = None
+    tracker: SyncTracker | None = None
     open_editor: Callable[..., AbstractContextManager[OverrideEditor]]
 
     @property
@@ -302,7 +302,7 @@ class Run(RunInputs):
         if self.options.within is not None:
             progress.missing_ids = tuple(sorted(self.options.within.difference(node_ids), key=natural_sort_key))
 
-    def _track_keys(self, tracker: KeyTracker, context: RunContext, progress: RunProgress) -> bool:
+    def _track_keys(self, tracker: SyncTracker, context: RunContext, progress: RunProgress) -> bool:
         """Report the overrides that are now in the files to the deployment tracker. Return whether they were saved.
 
         Call this after the sync's last write to ConfigDB.

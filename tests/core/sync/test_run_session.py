@@ -156,7 +156,7 @@ def test_invalid_options_are_rejected(options: dict[str, Any]) -> None:
 
 @dataclass
 class Tracker:
-    """A ``KeyTracker`` that keeps what the last run has told it."""
+    """A fake ``SyncTracker`` that keeps what the last run has told it."""
 
     digests: dict[str, dict[Any, str]] = field(default_factory=dict)
     checks: dict[str, KeyCheck] = field(default_factory=dict)

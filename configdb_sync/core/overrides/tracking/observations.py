@@ -5,7 +5,7 @@ only digests, never values.
 """
 
 from collections.abc import Callable, Collection, Iterator, Mapping
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, hash_value, is_json_equal
@@ -30,7 +30,6 @@ from configdb_sync.core.overrides.tracking.states import (
     NOT_WRITTEN,
     ExpiryForecast,
     InputDigest,
-    KeyCheck,
     KeySources,
     NodeKeys,
 )
@@ -86,28 +85,6 @@ class NodeObservation(NamedTuple):
     expiries: frozenset[ExpiryForecast] = frozenset()
     awaits_main_stage: bool = False
     running_id: int = 0
-
-
-class KeyTracker(Protocol):
-    """The interface through which a sync reports overridden keys. Its methods may raise ``ConfigDBSyncError``."""
-
-    def load_digests(self) -> Mapping[str, Mapping[KeyPath, str]]:
-        """Return the tracked keys by node ID, each with its ``KeyDeployment.digest``."""
-
-    def save_overrides(self, rendering: Rendering, /) -> None:
-        """Store a node's overrides by value, before they are written to its files. Thread-safe."""
-
-    def record(
-        self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool, /
-    ) -> None:
-        """Store the results for the nodes that a sync has examined.
-
-        ``checks`` is keyed by node ID. ``is_complete`` is true if the arguments reflect all of the sync's writes to
-        ConfigDB.
-        """
-
-    def mark_untracked(self, node_ids: Collection[str], /) -> None:
-        """Record that a sync wrote files on these nodes, but could not track their keys."""
 
 
 class ChangedNode(NamedTuple):

@@ -80,7 +80,7 @@ class ChangeTracker:
 
 @dataclass
 class SyncTracker:
-    """Reports the results of one sync to the deployment tracker. Implements ``KeyTracker``.
+    """Reports the results of one sync to the deployment tracker. Its methods may raise ``ConfigDBSyncError``.
 
     The ``nailgun`` client is used to find out which Fuel deployment can deploy the synced keys. If that query fails,
     only a later deployment can mark them as deployed, not the one that is running. The client should therefore already
@@ -104,7 +104,10 @@ class SyncTracker:
         return {node_id: {entry.key: entry.digest for entry in keys} for node_id, keys in nodes.items()}
 
     def save_overrides(self, rendering: Rendering) -> None:
-        """Store the versions of a node's overrides, unless this sync has stored them for another node."""
+        """Store the versions of a node's overrides, unless this sync has stored them for another node.
+
+        A sync calls this method from several threads, each time before it writes a node's files.
+        """
         versions = list_versions(rendering)
         with self._lock:
             new_versions = [version for version in versions if version not in self._saved_versions]
@@ -114,7 +117,11 @@ class SyncTracker:
     def record(
         self, observations: Collection[NodeObservation], checks: Mapping[str, KeyCheck], is_complete: bool
     ) -> None:
-        """Store the results of the sync. Nailgun is contacted only if a key has changed, or in the ``pre`` stage."""
+        """Store the results of the sync. Nailgun is contacted only if a key has changed, or in the ``pre`` stage.
+
+        ``checks`` is keyed by node ID. ``is_complete`` is true if the arguments reflect all of the sync's writes to
+        ConfigDB.
+        """
         self.tracker.record_checks(checks)
         self._record_keys(observations, {node_id for node_id, check in checks.items() if not check.is_missing})
         self.tracker.record_inputs({entry.node_id: entry.inputs for entry in observations})
