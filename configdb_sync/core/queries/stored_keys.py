@@ -1,14 +1,12 @@
 """Search an environment's stored values and overrides, to show at which levels a key is set."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 from configdb_sync.basics.common.jsonvalues import Json, dumps_canonical
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.configdb.client.batch_reader import BatchReader
-from configdb_sync.configdb.client.client import ConfigDBClient
-from configdb_sync.configdb.client.model import OVERRIDES, VALUES
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.queries.search import Search
 lazy from configdb_sync.core.sync.cleanup.stored_data import Place, StoredData
 
@@ -24,24 +22,15 @@ class StoredKey:
     levels: tuple[LevelPath, ...]
 
 
-def find_stored_keys(
-    client: ConfigDBClient,
-    environment_id: int,
-    definition_ids: Mapping[str, int],
-    level_paths: Iterable[LevelPath],
-    search: Search,
-) -> list[StoredKey]:
-    """Return the matching keys in the given data sources and levels.
+def find_stored_keys(storage: OverrideStorage, level_paths: Iterable[LevelPath], search: Search) -> list[StoredKey]:
+    """Return the matching keys in the values and overrides at these levels and above.
 
     The entries for each key are ordered from the environment level down. Raises ``ConfigDBError``.
     """
-    reader = BatchReader(client, environment_id)
     return _group_equal_values_by_depth(
         StoredKey(source, path, kind, value, (levels,))
-        for levels in reader.prefetch(level_paths, tuple)
-        for source, definition_id in definition_ids.items()
-        for kind in (VALUES, OVERRIDES)
-        for path, value in search.find_matches((source, kind), reader.read(levels, definition_id, kind).document)
+        for levels, source, kind, document in storage.iter_documents(level_paths)
+        for path, value in search.find_matches((source, kind), document)
     )
 
 

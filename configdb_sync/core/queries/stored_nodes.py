@@ -177,13 +177,7 @@ class StoredNodes:
         if self.selection.selects_all_nodes:
             innermost_paths += self.inventory.vacant_levels
         search = Search(pattern, load_masker(self.client, self.environment.id, self.base_masker, innermost_paths))
-        matches = find_stored_keys(
-            self.client,
-            self.environment.id,
-            {source: storage.definitions[source] for source in storage.data_sources},
-            dict.fromkeys(path[:depth] for path in innermost_paths for depth in range(len(path) + 1)),
-            search,
-        )
+        matches = find_stored_keys(storage, innermost_paths, search)
         return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(self.notes))
 
     def find_secret(self, pattern: Pattern, view: OverrideView, database: Database) -> SearchResult[StoredKey]:
