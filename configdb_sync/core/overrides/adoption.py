@@ -11,7 +11,6 @@ from datetime import datetime
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, is_json_equal
 from configdb_sync.basics.common.names import LevelPath
-from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.overrides.model.history_entries import Change
@@ -57,9 +56,8 @@ def plan_adoption(
     # Without a rules document, the blocks may date from an earlier release. Only the first adoption can tell.
     documents = list(storage.iter_raw_documents(rule_set, inventory, paths if rule_set.revision else None))
     scopes, keys = {document.scope for document in documents}, {key for item in documents for key in item.edits}
-    builder = LayerBuilder(inventory.data_sources)
     affected_nodes = (node for node in inventory.nodes if any(scope.matches(node) for scope in scopes))
-    nodes = list(storage.read_nodes(affected_nodes, builder, keys))
+    nodes = list(storage.read_nodes(inventory, affected_nodes, keys))
     removed: set[Rule] = set()
     added: list[Rule] = []
     rejections = {}

@@ -13,7 +13,6 @@ from configdb_sync.basics.common.secret_patterns import may_repeat_secret
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.versioned_cache import VersionedCache
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.configdb.client.model import VALUES
 from configdb_sync.core.inventory.keys import is_overlapping, nest_value
 from configdb_sync.core.inventory.nodes import Inventory, Node
@@ -136,7 +135,7 @@ class OverrideView:
 
     def read_nodes(self, nodes: Iterable[Node], keys: Collection[str] | None = None) -> Iterator[NodeData]:
         """Yield the stored data of nodes, restricted to the top-level ``keys`` if given."""
-        for data in self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources), keys):
+        for data in self.storage.read_nodes(self.inventory, nodes, keys):
             seen = self._get_tracked(data.node).check.seen
             if seen is None:
                 yield data

@@ -145,7 +145,8 @@ def _select_purged_rules(storage: OverrideStorage, rules: set[Rule], sources: Ab
     """
     sources_by_rule = defaultdict(set, {rule: {rule.data_source} for rule in rules if rule.data_source})
     if rules_without_source := rules - sources_by_rule.keys():
-        for data in storage.read_all_nodes():
+        inventory = storage.load_inventory()
+        for data in storage.read_nodes(inventory, inventory.nodes):
             for rule in rules_without_source:
                 if rule.scope.matches(data.node):
                     sources_by_rule[rule].update(find_target_sources(data, rule))

@@ -425,13 +425,14 @@ class OverrideStorage:
             )
 
     def read_nodes(
-        self, nodes: Iterable[Node], layer_builder: LayerBuilder, keys: Collection[str] | None = None
+        self, inventory: Inventory, nodes: Iterable[Node], keys: Collection[str] | None = None
     ) -> Iterator[NodeData]:
         """Yield the stored data of nodes, one at a time, restricted to the top-level ``keys`` if given.
 
         Nodes without stored base values are skipped.
         """
         reader = BatchReader(self.client, self.environment_id)
+        layer_builder = LayerBuilder(inventory.data_sources)
 
         def read_level(levels: LevelPath) -> dict[str, tuple[Document, TaggedDocument]]:
             return {
@@ -484,23 +485,10 @@ class OverrideStorage:
                 hiera_version=source_order.hiera_version,
             )
 
-    def read_sample_documents(self, inventory: Inventory, scope: Scope) -> Iterator[Document]:
-        """Yield the values of one node per combination of roles in the scope, for finding similar keys."""
-        # A node that is added later will resemble the others.
-        nodes = list(filter(scope.matches, inventory.nodes)) or inventory.nodes
-        one_per_role_set = {node.roles: node for node in nodes}
-        for data in self.read_nodes(one_per_role_set.values(), LayerBuilder(inventory.data_sources)):
-            yield from data.values.values()
-
     def load_inventory(self) -> Inventory:
         """Return the nodes of an environment that has rules."""
         # The defaults are only placeholders. Rules can only exist after a sync, which stores the real settings.
         return load_inventory(self.client, self.environment_id, levels=DEFAULT_LEVELS, data_sources=(), fqdns={})
-
-    def read_all_nodes(self) -> Iterator[NodeData]:
-        """Like ``read_nodes``, for every node of an environment that has rules."""
-        inventory = self.load_inventory()
-        return self.read_nodes(inventory.nodes, LayerBuilder(inventory.data_sources))
 
     def iter_raw_documents(
         self, rule_set: RuleSet, inventory: Inventory, paths: Iterable[LevelPath] | None = None
@@ -565,7 +553,7 @@ class OverrideStorage:
             for key, block in document.content.items()
         }
         keys = {*keys, *(key for *_, key in blocks)}
-        nodes = self.read_nodes(inventory.nodes if keys else (), LayerBuilder(inventory.data_sources), keys)
+        nodes = self.read_nodes(inventory, inventory.nodes if keys else (), keys)
         return OldRawBlocks(
             blocks, self.find_last_changes(rule_set, blocks), list(nodes), len(inventory.addresses.levels)
         )

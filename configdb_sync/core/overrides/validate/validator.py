@@ -3,7 +3,7 @@
 After an accepted write and a sync, Hiera returns the value that the user meant, with the type that Puppet expects.
 """
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache, cached_property, partial
@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, iter_scalars
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.core.inventory.keys import KeyIndex, get_value, is_prefix
 from configdb_sync.core.inventory.nodes import Inventory, Node
 from configdb_sync.core.overrides.model.rule_set import RuleSet
@@ -100,8 +99,7 @@ class Validator:
 
     @cached_property
     def _read_node(self) -> Callable[[Node], NodeData]:
-        builder = LayerBuilder(self.inventory.data_sources)
-        return cache(lambda node: next(self.storage.read_nodes([node], builder)))
+        return cache(lambda node: next(self.storage.read_nodes(self.inventory, [node])))
 
     @cached_property
     def _masked_keys(self) -> Collection[KeyPath]:
@@ -109,13 +107,19 @@ class Validator:
 
     @cached_property
     def _typical_nodes(self) -> list[NodeData]:
-        nodes = {node.roles: node for node in self.inventory.stored_nodes}.values()
-        return list(self.storage.read_nodes(nodes, LayerBuilder(self.inventory.data_sources)))
+        return list(self._read_one_per_role_set(self.inventory.stored_nodes))
 
     def _read_samples(self, scope: Scope) -> list[Document]:
+        """Return the values of some nodes in a scope, for finding similar keys."""
         if scope not in self._samples:
-            self._samples[scope] = list(self.storage.read_sample_documents(self.inventory, scope))
+            # A node that is added later will resemble the others.
+            nodes = list(filter(scope.matches, self.inventory.nodes)) or self.inventory.nodes
+            samples = self._read_one_per_role_set(nodes)
+            self._samples[scope] = [document for data in samples for document in data.values.values()]
         return self._samples[scope]
+
+    def _read_one_per_role_set(self, nodes: Iterable[Node]) -> Iterator[NodeData]:
+        return self.storage.read_nodes(self.inventory, {node.roles: node for node in nodes}.values())
 
     def resolve_keys(self, proposal: Proposal, nodes: Sequence[NodeData]) -> Proposal:
         """Return a proposal with its keys as the nodes' files spell them."""
