@@ -153,6 +153,11 @@ class Inventory:
         """The IDs of ``removed_nodes``."""
         return frozenset(node.id for node in self.removed_nodes)
 
+    @cached_property
+    def absent_ids(self) -> frozenset[str]:
+        """The IDs of the missing and the removed nodes, whose stored data may not match any files."""
+        return self.removed_ids.union(self.missing_ids)
+
     @property
     def stored_nodes(self) -> tuple[Node, ...]:
         """All nodes with data in ConfigDB, including removed nodes."""

@@ -75,10 +75,6 @@ class OverrideView:
         return self.load_tracked()
 
     @cached_property
-    def _missing_ids(self) -> frozenset[str]:
-        return self.inventory.removed_ids.union(self.inventory.missing_ids)
-
-    @cached_property
     def _get_listed_keys(self) -> Callable[[str], Mapping[KeyPath, KeyDeployment]]:
         # The nodes are visited one at a time.
         return lru_cache(1)(
@@ -181,8 +177,8 @@ class OverrideView:
 
         def find_group(node: Node) -> Hashable:
             tracked = select_keys(self._get_tracked(node), keys)
-            active_rules = rule_set.select_active(node, self.now, keys)
-            if node.id in self._missing_ids or not has_input_digests(tracked, (rule.key for rule in active_rules)):
+            rule_keys = (rule.key for rule in rule_set.select_active(node, self.now, keys))
+            if node.id in self.inventory.absent_ids or not has_input_digests(tracked, rule_keys):
                 return node.id
             needs_edits = any(entry.may_equal_fuel for entry in tracked.inputs)
             edited_keys = frozenset(self.load_edited_keys(node.id) if needs_edits else ())
@@ -234,7 +230,7 @@ class OverrideView:
             inapplicable_rules.update(rule for rule in rule_set.leaves if is_for_missing_service(data, rule))
             for rule in rendering.rules:
                 node_states[rule] |= self._compute_node_state(rendering, rule)
-            if include_removed and data.node.id not in self._missing_ids:
+            if include_removed and data.node.id not in self.inventory.absent_ids:
                 for key, state in compute_removal_states(rendering, self._get_tracked(data.node).listed_keys).items():
                     removed_states[key][data.node.id] = state
         if has_edits:
@@ -280,11 +276,9 @@ class OverrideView:
         samples = [node for node in nodes if groups.get(node.id, node) is node]
         if samples:
             rule_set = self.adopt(rule_set, [node.levels for node in samples]).rule_set
-        samples = [
-            node for node in self._select_overridden_nodes(samples, rule_set) if node.id not in self._missing_ids
-        ]
+        samples = [node for node in samples if node.id not in self.inventory.absent_ids]
         found: dict[str, list[KeyState]] = defaultdict(list)
-        for data in self.read_nodes(samples, keys):
+        for data in self.read_nodes(self._select_overridden_nodes(samples, rule_set), keys):
             rendering = render(data, rule_set, self.now)
             if on_rendering:
                 on_rendering(rendering)
@@ -293,7 +287,7 @@ class OverrideView:
         states = [KeyState(node.id, *state[1:]) for node in nodes for state in found[groups.get(node.id, node).id]]
         # If the last sync did not find a node, its stored data may not match its files.
         for node in nodes:
-            if node.id in self._missing_ids:
+            if node.id in self.inventory.absent_ids:
                 rules = rule_set.select_active(node, self.now)
                 states += [KeyState(node.id, rule.key, (), State.MISSING) for rule in rules]
         return states
@@ -325,7 +319,7 @@ class OverrideView:
         node = rendering.data.node
         if node.id in self.inventory.removed_ids and rule.scope.kind not in {"node", "node-level"}:
             return {}
-        state = compute_state(rendering, rule, self._missing_ids, self._get_listed_keys(node.id).get(rule.key))
+        state = compute_state(rendering, rule, self.inventory.absent_ids, self._get_listed_keys(node.id).get(rule.key))
         # A rule with the same value as a manual edit is still needed, because Fuel's next deployment undoes the edit.
         if state.equals_fuel and any(is_overlapping(key, rule.key) for key in self.load_edited_keys(node.id)):
             state = replace(state, equals_fuel=False)

@@ -24,7 +24,6 @@ from configdb_sync.errors import AmbiguousError
 
 def accept_disputed_values(editor: OverrideEditor, node_ids: Collection[str]) -> None:
     """Change the rules so that they give these nodes their disputed values. Raises ``AmbiguousError`` if none can."""
-    absent_ids = {*editor.inventory.missing_ids, *editor.inventory.removed_ids}
     nodes = _read_disputed_keys(editor)
     if not nodes:
         return
@@ -37,7 +36,8 @@ def accept_disputed_values(editor: OverrideEditor, node_ids: Collection[str]) ->
         ]
 
     request = ChangeRequest("sync --accept-node", edit, "kept after a restore", ownership=Ownership.TAKE)
-    for error in replace(editor, confirm=partial(_check_nodes_keep_values, absent_ids)).change(request).errors:
+    confirm = partial(_check_nodes_keep_values, editor.inventory.absent_ids)
+    for error in replace(editor, confirm=confirm).change(request).errors:
         raise error
 
 
@@ -54,8 +54,7 @@ def predict_accepted_rules(editor: OverrideEditor, load_unread_ids: Callable[[],
 
 def _read_disputed_keys(editor: OverrideEditor) -> list[NodeData]:
     """Return the data of the present nodes for the keys that any of them disputes."""
-    absent_ids = {*editor.inventory.missing_ids, *editor.inventory.removed_ids}
-    present = [node for node in editor.inventory.nodes if node.id not in absent_ids]
+    present = [node for node in editor.inventory.nodes if node.id not in editor.inventory.absent_ids]
     top_keys = {dispute.key[0] for node in present for dispute in editor.storage.read_ledger(node.levels).disputes}
     return list(editor.read_nodes(present, top_keys)) if top_keys else []
 
@@ -80,7 +79,7 @@ def _plan_rules(
     return [rule for rule in rule_set.rules if rule not in outdated], added
 
 
-def _check_nodes_keep_values(absent_ids: set[str], preview: ChangeResult) -> None:
+def _check_nodes_keep_values(absent_ids: frozenset[str], preview: ChangeResult) -> None:
     if any(not absent_ids.issuperset(change.node_ids) for change in preview.value_changes):
         raise AmbiguousError(
             "the nodes' values cannot be stored as rules without changing another value; no rule was changed",

@@ -78,8 +78,7 @@ def _iter_documents(view: OverrideView) -> Iterator[StoredData]:
     inventory = view.inventory
     paths = [(), *(node.levels for node in inventory.nodes), *inventory.vacant_levels]
     levels = dict.fromkeys(path[:depth] for path in paths for depth in range(len(path) + 1))
-    gone_ids = {*inventory.missing_ids, *inventory.removed_ids}
-    gone_paths = {node.levels for node in inventory.stored_nodes if node.id in gone_ids}
+    gone_paths = {node.levels for node in inventory.stored_nodes if node.id in inventory.absent_ids}
     for path, source, kind in product(levels, view.storage.data_sources, (VALUES, OVERRIDES)):
         for data in _iter_versions(view, path, source, kind):
             yield replace(data, place=Place.GONE) if data.place is Place.VALUES and path in gone_paths else data
