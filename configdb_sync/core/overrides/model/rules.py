@@ -307,6 +307,23 @@ class Rule:
         )
 
 
+def build_keeping_rule(
+    scope: Scope, source: str | None, key: KeyPath, value: JsonOrAbsent, now: datetime, *, author: str, reason: str
+) -> Rule:
+    """Return a rule that keeps a key in a data source exactly as it was found. ``ABSENT`` keeps the key out."""
+    return Rule(
+        scope=scope,
+        key=key,
+        value=None if value is ABSENT else value,
+        remove=value is ABSENT,
+        replace=isinstance(value, dict),
+        data_source=source,
+        reason=reason,
+        author=author,
+        created_at=now,
+    )
+
+
 def select_active_rules(rules: Iterable[Rule], node: Node, now: datetime) -> list[Rule]:
     """Return the leaves of the rules that are active on a node, in the order in which they are applied."""
     active_rules = (rule for rule in rules if rule.scope.matches(node) and not rule.is_expired(now))

@@ -14,12 +14,12 @@ from collections.abc import Collection, Iterable, Iterator
 from datetime import datetime
 from itertools import product
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, is_json_equal
+from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value
 from configdb_sync.core.overrides.model.holds import select_overlapping
 from configdb_sync.core.overrides.model.ledger import Dispute, compute_digest
-from configdb_sync.core.overrides.model.rules import Rule, Scope
+from configdb_sync.core.overrides.model.rules import Rule, Scope, build_keeping_rule
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 
 DISPUTE_CAUSE = "a value that the node received after the restored backup was taken"
@@ -42,18 +42,9 @@ def find_open_disputes(data: NodeData, rules: Collection[Rule], effective: Docum
 
 def iter_keeping_rules(data: NodeData, keys: Iterable[KeyPath], now: datetime) -> Iterator[Rule]:
     """Yield the rules that keep a node's values of disputed keys in each data source."""
+    scope, reason = Scope("node", data.node.id), "found on the node after a restore"
     for key in keys:
         for source, base_values in data.values.items():
             value = get_value(data.kept_values, (source, *key))
             if not is_json_equal(value, get_value(base_values, key)):
-                yield Rule(
-                    scope=Scope("node", data.node.id),
-                    key=key,
-                    value=None if value is ABSENT else value,
-                    remove=value is ABSENT,
-                    replace=isinstance(value, dict),
-                    data_source=source,
-                    reason="found on the node after a restore",
-                    author="unknown",
-                    created_at=now,
-                )
+                yield build_keeping_rule(scope, source, key, value, now, author="unknown", reason=reason)

@@ -22,7 +22,7 @@ from configdb_sync.configdb.client.model import OVERRIDES
 from configdb_sync.core.inventory.keys import get_value, iter_leaves, overlaps_any
 from configdb_sync.core.overrides.model.history_entries import BlockID, Change
 from configdb_sync.core.overrides.model.raw_documents import build_mapping, is_copy
-from configdb_sync.core.overrides.model.rules import Rule, Scope, select_active_rules
+from configdb_sync.core.overrides.model.rules import Rule, Scope, build_keeping_rule, select_active_rules
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import find_base_block, get_blocks, render_overrides
 
@@ -138,14 +138,4 @@ class OldRawBlocks:
 
 
 def _keep(whole: Rule, source: str | None, key: KeyPath, value: JsonOrAbsent, now: datetime) -> Rule:
-    return Rule(
-        scope=whole.scope,
-        key=key,
-        value=None if value is ABSENT else value,
-        remove=value is ABSENT,
-        data_source=source,
-        reason=_KEPT_REASON,
-        author="configdb-sync",
-        created_at=now,
-        replace=isinstance(value, dict),
-    )
+    return build_keeping_rule(whole.scope, source, key, value, now, author="configdb-sync", reason=_KEPT_REASON)

@@ -15,7 +15,7 @@ from functools import cached_property
 
 import msgspec
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, compress_json, decompress_json
+from configdb_sync.basics.common.jsonvalues import compress_json, decompress_json
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import get_value, overlaps_any
 from configdb_sync.core.inventory.nodes import Node
@@ -23,7 +23,7 @@ from configdb_sync.core.overrides.model.failures import FailedChange
 from configdb_sync.core.overrides.model.holds import Copies
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.model.rule_set import RuleSet
-from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule
+from configdb_sync.core.overrides.model.rules import ALL_NODES, Rule, build_keeping_rule
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering, render, render_overrides
 from configdb_sync.core.overrides.store.conversion import convert_version
@@ -177,20 +177,11 @@ class DeployedOverrides:
                     yield rule
             return
         written = self.load_written_values(data.node.id)
+        scope, reason = rules[0].scope if rules else ALL_NODES, "the value that was in the node's file"
         for source in synced:
             if key[0] in written.get(source, {}):
                 value = get_value(written[source], key)
-                yield Rule(
-                    scope=rules[0].scope if rules else ALL_NODES,
-                    key=key,
-                    value=None if value is ABSENT else value,
-                    remove=value is ABSENT,
-                    replace=isinstance(value, dict),
-                    data_source=source,
-                    reason="the value that was in the node's file",
-                    author="configdb-sync",
-                    created_at=self.now,
-                )
+                yield build_keeping_rule(scope, source, key, value, self.now, author="configdb-sync", reason=reason)
 
     @cached_property
     def _versions(self) -> Mapping[KeyPath, Mapping[str, Iterable[OverrideVersion]]]:
