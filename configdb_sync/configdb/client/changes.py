@@ -1,16 +1,14 @@
 """Read-modify-write operations on one document, protected by its ETag."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from configdb_sync.basics.common import formats
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
-from configdb_sync.basics.common.suggestions import suggest_names
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.edits import replace_blocks
 from configdb_sync.configdb.client.model import (
     VALUES,
-    Definition,
     DocumentAddress,
     DocumentEdit,
     DocumentVersion,
@@ -42,32 +40,6 @@ def require_environment(client: ConfigDBClient, env_id: int) -> StoredEnvironmen
             " A sync creates the environment; before its first deployment, sync it with --from nailgun",
         )
     return environment
-
-
-def resolve_address_in(
-    client: ConfigDBClient,
-    environment: StoredEnvironment,
-    definitions: Mapping[str, Definition],
-    levels: LevelPath,
-    data_source: str,
-) -> DocumentAddress:
-    """Validate a data source name and a level path, and return the corresponding document address.
-
-    Args:
-        definitions: The environment's data source definitions, by name.
-
-    Raises:
-        UnknownNameError: The data source does not exist. The hint lists the valid names.
-        SettingsError: ``levels`` is not a prefix of the environment's hierarchy. The hint lists the valid levels.
-    """
-    env_id = environment.id
-    ordered_levels = order_levels(client, environment, levels)
-    if data_source not in definitions:
-        raise UnknownNameError(
-            f"environment {env_id} has no data source {data_source}",
-            hint=f"{suggest_names(data_source, definitions)}data sources: {', '.join(sorted(definitions)) or 'none'}",
-        )
-    return DocumentAddress(env_id, ordered_levels, data_source, definitions[data_source].id)
 
 
 def order_levels(client: ConfigDBClient, environment: StoredEnvironment, levels: LevelPath) -> LevelPath:

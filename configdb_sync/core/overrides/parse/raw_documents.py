@@ -17,7 +17,6 @@ from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.edits import has_key, replace_blocks, set_value
 from configdb_sync.configdb.client.model import (
     OVERRIDES,
-    Definition,
     DocumentAddress,
     DocumentEdit,
     StoredEnvironment,
@@ -76,10 +75,6 @@ class RawDocuments:
     def _environment(self) -> StoredEnvironment:
         return changes.require_environment(self.view.storage.client, self.view.storage.environment_id)
 
-    @cached_property
-    def _definitions(self) -> dict[str, Definition]:
-        return self.view.storage.client.get_definitions(self._environment)
-
     @property
     def can_list_levels(self) -> bool:
         """Whether the server can list all levels, even levels that other tools created. False for tuning-box 0.1.0."""
@@ -94,7 +89,7 @@ class RawDocuments:
             node_level = inventory.addresses.node_level
             vacant_levels = {path[-1] for path in inventory.vacant_levels}
             has_all_levels = len(levels) == len(self._environment.levels)
-            is_created_by_other_tool = BOOKKEEPING_DATA_SOURCE not in self._definitions
+            is_created_by_other_tool = BOOKKEEPING_DATA_SOURCE not in self.view.storage.definitions
             node_name = dict(levels)[node_level]
             if node_name in inventory.forgotten_values:
                 # The level still has the base values that a sync needs if the node returns.
@@ -117,9 +112,8 @@ class RawDocuments:
 
         Raises ``UnknownNameError`` or ``SettingsError`` for an invalid location. The error lists the valid choices.
         """
-        return changes.resolve_address_in(
-            self.view.storage.client, self._environment, self._definitions, levels, data_source
-        )
+        storage = self.view.storage
+        return storage.build_address(changes.order_levels(storage.client, self._environment, levels), data_source)
 
     def find_nodes(self, level_paths: Iterable[LevelPath]) -> list[Node]:
         """Return the nodes at and below these levels."""

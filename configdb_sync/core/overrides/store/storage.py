@@ -32,6 +32,7 @@ from configdb_sync.basics.common.names import (
     LevelPath,
     parse_level_path,
 )
+from configdb_sync.basics.common.suggestions import suggest_names
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.layers import LayerBuilder
 from configdb_sync.basics.settings.parsers import DEFAULT_LEVELS
@@ -123,6 +124,16 @@ class OverrideStorage:
     def archive(self) -> HistoryArchive:
         """The changes that no longer fit in the rules document."""
         return HistoryArchive(self.client, self.environment_id)
+
+    def build_address(self, levels: LevelPath, source: str) -> DocumentAddress:
+        """Return a document's address. Raises ``UnknownNameError``, which lists the data sources that exist."""
+        if source not in self.definitions:
+            names = ", ".join(sorted(self.definitions)) or "none"
+            raise UnknownNameError(
+                f"environment {self.environment_id} has no data source {source}",
+                hint=f"{suggest_names(source, self.definitions)}data sources: {names}",
+            )
+        return DocumentAddress(self.environment_id, levels, source, self.definitions[source])
 
     def iter_changes(self, rule_set: RuleSet) -> Iterator[Change]:
         """Yield all kept changes, newest first. The archive is read only after the recent changes are used up."""
@@ -284,7 +295,7 @@ class OverrideStorage:
         """Raise ``NewerFormatError`` if a newer configdb-sync release has stored internal data at these levels."""
         for levels in level_paths if BOOKKEEPING_DATA_SOURCE in self.definitions else ():
             for kind in (VALUES, OVERRIDES):
-                changes.read_document(self.client, self._build_address(levels, BOOKKEEPING_DATA_SOURCE), kind)
+                changes.read_document(self.client, self.build_address(levels, BOOKKEEPING_DATA_SOURCE), kind)
 
     def read_ledger(self, levels: LevelPath, reader: BatchReader | None = None) -> Ledger:
         """Return the ledger (the record of rendered and synced overrides) of the node at ``levels``."""
@@ -312,7 +323,7 @@ class OverrideStorage:
             ledger = conversion.parse_ledger(document)
             return dict(document) if (updated := update(ledger)) == ledger else updated.to_document()
 
-        address = self._build_address(levels, BOOKKEEPING_DATA_SOURCE)
+        address = self.build_address(levels, BOOKKEEPING_DATA_SOURCE)
         return changes.update_document(
             self.client, address, update_document, kind=OVERRIDES, reason=RENDER_COMMENT, reread=reread, known=known
         ).after
@@ -384,7 +395,7 @@ class OverrideStorage:
         node = rendering.data.node
         changed_sources = [source for source in sources if rendering.is_changed(source)]
         for source in changed_sources:
-            address, known = self._build_address(node.levels, source), rendering.data.stored_overrides.get(source)
+            address, known = self.build_address(node.levels, source), rendering.data.stored_overrides.get(source)
             update = partial(rendering.update_document, source)
             changes.update_document(self.client, address, update, kind=OVERRIDES, reason=comment, known=known)
             _LOG.debug(
@@ -538,7 +549,7 @@ class OverrideStorage:
             ledger = client.get_overrides(self.environment_id, levels, bookkeeping_id)
             if client.hash_document(ledger) != etags[bookkeeping_id].overrides:
                 return {}
-        expected = {**changes.read_without_overrides(client, self._build_address(levels, source)), **document}
+        expected = {**changes.read_without_overrides(client, self.build_address(levels, source)), **document}
         effective = client.get_effective(self.environment_id, levels, self.definitions[source])
         return {
             key: edits[key] for key in edits if is_json_equal(expected.get(key, ABSENT), effective.get(key, ABSENT))
@@ -561,7 +572,7 @@ class OverrideStorage:
     def write_sent_blocks(self, scope: Scope, source: str, blocks: Mapping[str, JsonOrAbsent], comment: str) -> None:
         """Store or delete blocks of a raw document at a level that has no node, and is therefore not rendered."""
         self.claim_blocks(scope, source, blocks)
-        address, update = self._build_address(scope.levels, source), partial(replace_blocks, blocks=blocks)
+        address, update = self.build_address(scope.levels, source), partial(replace_blocks, blocks=blocks)
         changes.update_document(self.client, address, update, kind=OVERRIDES, reason=comment)
 
     def claim_blocks(self, scope: Scope, source: str, blocks: Mapping[str, JsonOrAbsent]) -> None:
@@ -580,11 +591,6 @@ class OverrideStorage:
             for block in blocks
             if compute_digest(get_value(documents, (block.data_source, block.key))) == block.digest
         }
-
-    def _build_address(self, levels: LevelPath, source: str) -> DocumentAddress:
-        if source not in self.definitions:
-            raise UnknownNameError(f"environment {self.environment_id} has no data source {source!r}")
-        return DocumentAddress(self.environment_id, levels, source, self.definitions[source])
 
 
 def _digest_blocks(documents: Documents) -> frozenset[BlockDigest]:

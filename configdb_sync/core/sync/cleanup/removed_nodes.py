@@ -18,7 +18,7 @@ from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.configdb.client import changes
 from configdb_sync.configdb.client.batch_reader import BatchReader
-from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES
 from configdb_sync.core.inventory.nodes import Node, get_innermost_name, get_innermost_value
 from configdb_sync.core.inventory.storage import remove_from_index
 from configdb_sync.core.overrides.editor import OverrideEditor
@@ -381,7 +381,7 @@ class RemovedNodeCleaner:
 
     def _delete_earlier_versions(self, levels: LevelPath) -> None:
         for source, kind in product(self._storage.data_sources, (VALUES, OVERRIDES)):
-            address = self._build_address(levels, source)
+            address = self._storage.build_address(levels, source)
             for version in changes.list_versions(self._client, address, kind)[1:2]:
                 self._client.delete_versions(address.env, levels, address.definition, kind, version.number)
 
@@ -397,7 +397,7 @@ class RemovedNodeCleaner:
 
         self._editor.check_writable(document.data_source)
         changes.update_document(
-            self._client, self._build_address(levels, document.data_source), clear, kind=kind, reason=_REASON
+            self._client, self._storage.build_address(levels, document.data_source), clear, kind=kind, reason=_REASON
         )
 
     def _remove_records(self, removed_node: RemovedNode) -> None:
@@ -412,16 +412,12 @@ class RemovedNodeCleaner:
                 self._storage.update_ledger(
                     node.levels, lambda ledger: Ledger(copied=ledger.copied, plugin_copies=ledger.plugin_copies)
                 )
-                address = self._build_address(node.levels, BOOKKEEPING_DATA_SOURCE)
+                address = self._storage.build_address(node.levels, BOOKKEEPING_DATA_SOURCE)
                 changes.update_document(self._client, address, lambda _: {})
-            remove_from_index(self._client, self._build_address((), BOOKKEEPING_DATA_SOURCE), [node.id])
+            remove_from_index(self._client, self._storage.build_address((), BOOKKEEPING_DATA_SOURCE), [node.id])
         recorded_sources = [document.data_source for document in removed_node.documents if document.has_record]
         TrackedNodeStore(self._database, self._environment_id).delete(node.id)
         delete_node_records(self._database, self._environment_id, node.id, removed_node.sources, recorded_sources)
-
-    def _build_address(self, levels: LevelPath, data_source: str) -> DocumentAddress:
-        definition_id = self._storage.definitions[data_source]
-        return DocumentAddress(self._environment_id, levels, data_source, definition_id)
 
 
 def _find_overridable_keys(records: Collection[Record], values: Document, overrides: Document) -> set[str]:

@@ -11,7 +11,7 @@ from itertools import product
 from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, LevelPath
 from configdb_sync.configdb.client import changes
-from configdb_sync.configdb.client.model import OVERRIDES, VALUES, DocumentAddress
+from configdb_sync.configdb.client.model import OVERRIDES, VALUES
 from configdb_sync.core.inventory.keys import nest_value
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.rules import Rule
@@ -87,7 +87,7 @@ def _iter_documents(view: OverrideView) -> Iterator[StoredData]:
 def _iter_versions(view: OverrideView, levels: LevelPath, source: str, kind: str) -> Iterator[StoredData]:
     """Yield a document, and then its earlier versions, newest first."""
     storage, client = view.storage, view.storage.client
-    address = DocumentAddress(storage.environment_id, levels, source, storage.definitions[source])
+    address = storage.build_address(levels, source)
     if not client.keeps_versions:
         yield StoredData(Place(kind), changes.read_document(client, address, kind), source, levels)
         return
