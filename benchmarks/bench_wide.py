@@ -10,7 +10,8 @@ import math
 import statistics
 import sys
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -28,6 +29,7 @@ SMALL, LARGE = 20, 200
 MAX_GROWTH = 1.5
 MAX_RULE_GROWTH = 12
 _GET_COUNT = 3
+_POLL_COUNT = 5
 
 type Row = tuple[Case, float, float | None]
 """A case, its seconds, and those of the baseline."""
@@ -45,18 +47,17 @@ def parse_options() -> argparse.Namespace:
 def measure(full: bool) -> Iterator[Measurement]:
     """Yield the ratio of each case at each size, and the growth of the costs that must be constant."""
     options = parse_options()
-    seconds_by_size: dict[int, dict[Case, float]] = {}
+    sizes = options.nodes or ((3, LARGE, 1000) if full else (3,))
     with tempfile.TemporaryDirectory() as directory:
-        sources = CHECKOUT, export_commit(options.baseline, Path(directory))
-        for node_count in options.nodes or ((3, SMALL, LARGE, 1000) if full else (3,)):
-            rows = list(_measure_cloud(sources, node_count))
-            seconds_by_size[node_count] = {case: seconds for case, seconds, _ in rows}
-            yield from _compare(rows, node_count)
-    if {SMALL, LARGE} <= seconds_by_size.keys():
-        for case, seconds in seconds_by_size[LARGE].items():
-            if case.is_constant:
-                growth = seconds / seconds_by_size[SMALL][case]
-                yield Measurement(f"{LARGE} / {SMALL} nodes: {case}", growth, maximum=MAX_GROWTH)
+        earlier = export_commit(options.baseline, Path(directory))
+        for count in sizes:
+            yield from _compare(_take_medians(_measure_clouds((CHECKOUT, count), (earlier, count))), count)
+    if LARGE in sizes:
+        # A machine's speed drifts, so the two sizes take turns as the two versions do.
+        for case, seconds, small in _take_medians(_measure_clouds((CHECKOUT, LARGE), (CHECKOUT, SMALL))):
+            if case.is_constant and small:
+                name, detail = f"{LARGE} / {SMALL} nodes: {case}", f"{seconds:.3f} s and {small:.3f} s"
+                yield Measurement(name, seconds / small, maximum=MAX_GROWTH, detail=detail)
 
     few, many = (_time_large_rule_set(count) for count in ((200, 2000) if full else (20, 200)))
     for name, seconds in many.items():
@@ -98,11 +99,24 @@ def _compare(rows: Sequence[Row], node_count: int) -> Iterator[Measurement]:
     yield Measurement(f"{node_count} nodes: all cases together", total / baseline_total)
 
 
-def _measure_cloud(sources: Sequence[Path], node_count: int) -> Iterator[Row]:
+def _take_medians(rows: Iterable[Row]) -> list[Row]:
+    """Return one row for each case, however often it ran."""
+    rounds = defaultdict(list)
+    for case, *times in rows:
+        rounds[case].append(times)
+    medians: list[Row] = []
+    for case, pairs in rounds.items():
+        seconds, baselines = ([time for time in series if time is not None] for series in zip(*pairs, strict=True))
+        medians.append((case, statistics.median(seconds), statistics.median(baselines) if baselines else None))
+    return medians
+
+
+def _measure_clouds(*sources_and_sizes: tuple[Path, int]) -> Iterator[Row]:
     with ExitStack() as stack:
-        both = [Installation(source, Path(stack.enter_context(tempfile.TemporaryDirectory()))) for source in sources]
-        for installation in both:
-            installation.write_cloud(node_count)
+        both = []
+        for source, node_count in sources_and_sizes:
+            both.append(Installation(source, Path(stack.enter_context(tempfile.TemporaryDirectory()))))
+            both[-1].write_cloud(node_count)
         yield from _take_turns(both, Installation.run_command, wide_cases.SET_UP)
         yield from _take_turns(both, Installation.run_python, wide_cases.PYTHON)
         yield from _take_turns(both, Installation.run_command, wide_cases.COMMANDS)
@@ -132,7 +146,7 @@ def _measure_requests(services: Sequence[Service], cases: Sequence[Case]) -> Ite
         return statistics.mean(service.request(case) for _ in range(_GET_COUNT if case.text.startswith("GET") else 1))
 
     def poll(service: Service, case: Case) -> float:
-        return min(service.poll(case) for _ in range(_GET_COUNT))
+        return min(service.poll(case) for _ in range(_POLL_COUNT))
 
     for case in cases:
         yield from _take_turns(services, send, [case])

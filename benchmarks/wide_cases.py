@@ -156,6 +156,13 @@ _VIEWS = (
     *("nodes/2", "search?text=password", "history?key=priority", "runs", "runs/{run}", "overrides", "findings"),
     *("lookup?node=2&key=nova", "resources/astute?level=nodes=2"),
 )
+_SMALL_WRITES = (
+    Case(f"DELETE {_ENVIRONMENT}/rules/one", is_constant=True),
+    Case(f"PUT {_ENVIRONMENT}/rules/all", "repeated", _FOR_ALL, is_constant=True),
+    Case(f"PUT {_ENVIRONMENT}/rules/one", "a rule for one node", _FOR_ONE, is_constant=True),
+    Case(f"PUT {_ENVIRONMENT}/rules/one", "text", _build_text_rule("vip-2.example.org"), is_constant=True),
+)
+"""These are too short to time only once, so they form a cycle."""
 
 TENANT_REQUESTS = (
     *(Case(f"GET {path}") for path in ("/", "/v1.0/", "/healthz", "/metrics", "/openapi.json", "/application.wadl")),
@@ -170,11 +177,8 @@ TENANT_REQUESTS = (
     *(Case(f"GET {prefix}{_ENVIRONMENT}/{view}") for view in _VIEWS for prefix in ("", "/status")),
     *(Case(f"GET /status{path}") for path in ("", "/", "/tenants", "/audit", "/sign-in", _ENVIRONMENT)),
     Case(f"PUT {_ENVIRONMENT}/rules/all", "a rule for all nodes", _FOR_ALL, goal=0.5),
-    Case(f"PUT {_ENVIRONMENT}/rules/all", "repeated", _FOR_ALL, is_constant=True),
-    Case(f"PUT {_ENVIRONMENT}/rules/one", "a rule for one node", _FOR_ONE, is_constant=True),
     Case(f"PUT {_ENVIRONMENT}/rules/one", "text, the first since a sync", _build_text_rule("vip-1.example.org")),
-    Case(f"PUT {_ENVIRONMENT}/rules/one", "text", _build_text_rule("vip-2.example.org"), is_constant=True),
-    Case(f"DELETE {_ENVIRONMENT}/rules/one", is_constant=True),
+    *_SMALL_WRITES * 5,
     Case(f"DELETE {_ENVIRONMENT}/rules/all", goal=0.5),
     Case("POST /status/sign-in", "without a form", outcome=415),
     Case("POST /status/sign-out", "without a session"),
