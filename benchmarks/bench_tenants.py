@@ -19,6 +19,7 @@ from benchmarks.measurement import Measurement, Summary, main, require
 from benchmarks.processes import time_call
 from benchmarks.servers import Server, run_tenant_service
 from configdb_sync.infrastructure.store import tenant_schema
+from configdb_sync.tenants.lifecycle import MAX_TENANTS
 from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry, open_registry
 from configdb_sync.tenants.rows import ChangeInfo
@@ -26,6 +27,8 @@ from tests.peers import keystone, postgresql
 from tests.support.tenant_urls import build_move_url
 
 SMALL_TENANT_COUNT = 1000
+LARGE_TENANT_COUNT = MAX_TENANTS - 2000
+"""The limit leaves room for the tenants that the benchmark creates."""
 DATA_SOURCE_COUNTS = (10, 10_000)
 
 _timestamps = itertools.count(1)
@@ -46,7 +49,7 @@ def measure(full: bool) -> Iterator[Measurement]:
             for backend, create_database in databases.items():
                 for measurement in (
                     _compare_with_keystone(directory, create_database("rates"), identity_service, full),
-                    *_measure_scaling(directory, create_database, 1_000_000 if full else 50_000),
+                    *_measure_scaling(directory, create_database, LARGE_TENANT_COUNT if full else 50_000),
                     *_measure_moves(directory, create_database("moves")),
                 ):
                     yield replace(measurement, name=f"{backend}: {measurement.name}")

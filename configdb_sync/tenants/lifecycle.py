@@ -152,7 +152,9 @@ def _insert_tenant(
 
 def _check_tenant_count(transaction: RegistryTransaction) -> None:
     """Raise ``TooManyTenantsError`` if the tenant that was just inserted is one too many."""
-    if transaction.connection.execute(sa.select(sa.func.count()).select_from(TENANTS)).scalar_one() > MAX_TENANTS:
+    # Counting reads every row, so first ask the index for the highest number, which is an upper bound.
+    bounds = sa.select(sa.func.max(TENANTS.c.number)), sa.select(sa.func.count()).select_from(TENANTS)
+    if all(transaction.connection.execute(bound).scalar_one() > MAX_TENANTS for bound in bounds):
         raise TooManyTenantsError(
             f"the limit is {MAX_TENANTS:,} tenants, including deleted tenants that have not been purged",
             hint="delete the tenants that you no longer need, and wait until they are purged",
