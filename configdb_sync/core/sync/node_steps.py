@@ -114,7 +114,7 @@ def _plan_documents(node: OpenNode) -> NodeWork:
     is_accepting = rendering is not None and rendering.disputes and node.options.accept is Accept.NODE
     if rendering is not None and node.supports_writes and not is_accepting:
         with node.optional_steps.guard(Step.WARNINGS):
-            plan.warnings += tuple(find_override_warnings(node, rendering, rule_set, decisions))
+            plan.warnings += tuple(find_override_warnings(node, rendering, decisions))
         if rendering.disputes:
             plan.problems += tuple(iter_dispute_errors(node, rendering))
     for error in plan.problems:

@@ -185,13 +185,13 @@ def test_expiry_changes_the_status_without_a_command(
 @pytest.mark.sample("new value-", "new value-sync", "Fuel's value-watch", "Fuel's value-sync watch")
 @pytest.mark.parametrize("commands", ["", "watch", "sync", "sync watch"])
 @pytest.mark.parametrize("value", [True, False], ids=["new value", "Fuel's value"])
-def test_expiry_is_build_only_if_a_file_is_known_to_differ(cloud: Cloud, commands: str, value: bool) -> None:
+def test_expiry_is_build_only_if_the_rule_changed_a_value(cloud: Cloud, commands: str, value: bool) -> None:
     cloud.env.overrides.set("verbose", value, node=2, duration="1h")
     for command in commands.split():
         cloud.cli(command)
     cloud.clock.sleep(7200)
     status, _ = assert_all_views_agree(cloud.env.session, cloud.environment_id)["globals"]
-    assert status == ("BUILD" if value and commands else "ACTIVE")
+    assert status == ("BUILD" if value else "ACTIVE")
 
 
 def test_list_of_tenants_shows_an_expiry(cloud: Cloud) -> None:

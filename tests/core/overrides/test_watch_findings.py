@@ -42,6 +42,27 @@ def test_expired_rule_is_reported_until_every_node_is_synced(cloud: Cloud) -> No
 
 
 @sqlite_only
+@pytest.mark.parametrize("is_synced", [False, True])
+@pytest.mark.parametrize(
+    ("key", "value", "leaf"), [("workers", 4, "workers"), ("nova", {"port": 4}, "nova.port"), ("extra", 4, "extra")]
+)
+def test_expired_value_is_pending_while_configdb_serves_it(
+    cloud: Cloud, key: str, value: object, leaf: str, *, is_synced: bool
+) -> None:
+    cloud.env.overrides.set(key, value, all_nodes=True, duration="1h", new_key=key == "extra")
+    if is_synced:
+        cloud.sync()
+    cloud.clock.sleep(3600)
+    assert cloud.env.lookup(leaf, node=2).value == 4
+    assert ("override-expired", "all nodes", leaf) in list_findings(cloud)
+    assert "pending" in cloud.cli("override", "list").out
+    cloud.cli("watch", "--apply")
+    assert list_findings(cloud) == []
+    assert "pending" not in cloud.cli("override", "list").out
+    assert cloud.cli("lookup", leaf, "--node", 2).out.strip() != "4"
+
+
+@sqlite_only
 def test_blocked_rule_and_outdated_value_are_still_reported_after_a_sync_or_a_read_error(cloud: Cloud) -> None:
     cloud.env.overrides.set("nova.port", 2, all_nodes=True)
     cloud.rewrite(2, nova="text", servers=["a"])

@@ -96,9 +96,15 @@ class RuleSet:
 
     def select_active(self, node: Node, now: datetime, keys: Collection[str] | None = None) -> list[Rule]:
         """Like ``select_active_rules``, but skip other nodes' rules, and those outside the top-level ``keys``."""
+        return select_active_rules(self._iter_candidates(node, keys), node, now)
+
+    def select_expired(self, node: Node, now: datetime, keys: Collection[str] | None = None) -> list[Rule]:
+        """Return the leaves that ``select_active`` omits only because they have expired."""
+        return [leaf for leaf in self._iter_candidates(node, keys) if leaf.is_expired(now) and leaf.scope.matches(node)]
+
+    def _iter_candidates(self, node: Node, keys: Collection[str] | None) -> Iterator[Rule]:
         groups = (self._leaves_by_owner.get(owner, ()) for owner in (None, node.id, *node.levels))
-        leaves = (leaf for group in groups for leaf in group if keys is None or leaf.key[0] in keys)
-        return select_active_rules(leaves, node, now)
+        return (leaf for group in groups for leaf in group if keys is None or leaf.key[0] in keys)
 
     @cached_property
     def _leaves_by_owner(self) -> Mapping[Hashable, Sequence[Rule]]:

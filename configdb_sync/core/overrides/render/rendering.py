@@ -63,6 +63,7 @@ class Rendering:
         held: The changes that holds keep from the node.
         ignored: The current overrides that are not applied because of a hold.
         disputes: The entries of the node's ledger that still suspend rules, with the data sources that they affect.
+        expired: The leaves of the node's rules that have expired.
     """
 
     data: NodeData
@@ -73,6 +74,7 @@ class Rendering:
     held: HeldChanges = field(default_factory=HeldChanges)
     ignored: frozenset[Rule] = frozenset()
     disputes: Mapping[Dispute, Sequence[str]] = field(default_factory=dict)
+    expired: Sequence[Rule] = ()
 
     @property
     def used_rules(self) -> list[Rule]:
@@ -135,6 +137,22 @@ class Rendering:
                 ):
                     parts[rule.key].add((source, f"{rule.data_source or ''}:{compute_digest(value)}"))
         return parts
+
+    @cached_property
+    def expired_targets(self) -> Mapping[KeyPath, Sequence[str]]:
+        """The data sources in which ConfigDB serves an expired rule's value until the next sync, by key."""
+        return {rule.key: sources for rule in self.expired if (sources := self.find_leftovers(rule, self.stored))}
+
+    def find_leftovers(self, rule: Rule, documents: Documents) -> list[str]:
+        """Return the data sources of ``documents`` that have an expired rule's value instead of the effective one."""
+        values = {source: get_value(document, rule.key) for source, document in documents.items()}
+        return [
+            source
+            for source, value in values.items()
+            # Deeper rules may have changed parts of a mapping.
+            if isinstance(rule.value, dict) or is_json_equal(value, rule.target)
+            if not is_json_equal(value, get_value(self.effective, (source, *rule.key)))
+        ]
 
     def has(self, value: ChangedValue) -> bool:
         """Return whether the overrides give the node a value, in whatever form. See ``ChangedValue``."""
@@ -238,6 +256,8 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
     levels = (node.levels[:depth] for depth in range(len(node.levels) + 1))
     raw_rules = [rule for path in levels for rule in rule_set.list_raw_rules(path) if rule.sent]
     rendering = _render_with_holds(data, rule_set, now, raw_rules)
+    if expired := rule_set.select_expired(node, now, data.keys):
+        rendering = replace(rendering, expired=expired)
     disputes = data.ledger.disputes and find_open_disputes(data, rendering.used_rules, rendering.effective)
     if not disputes:
         return rendering
@@ -255,6 +275,7 @@ def render(data: NodeData, rule_set: RuleSet, now: datetime) -> Rendering:
         held=rendering.held,
         ignored=rendering.ignored,
         disputes=disputes,
+        expired=expired,
     )
 
 

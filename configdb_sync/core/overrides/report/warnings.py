@@ -7,7 +7,6 @@ import shlex
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from datetime import datetime
 from enum import StrEnum
 from itertools import product
 
@@ -251,22 +250,13 @@ def find_notify_warnings(rendering: Rendering, rules: Iterable[Rule]) -> Iterato
             yield OverrideWarning(WarningKind.OPTION_VALUE, key, message)
 
 
-def find_expiry_warnings(
-    rendering: Rendering, rules: Iterable[Rule], files: Documents, now: datetime
-) -> Iterator[OverrideWarning]:
-    """Yield a warning for each expired rule whose value the sync is about to remove from the node's files."""
+def find_expiry_warnings(rendering: Rendering, files: Documents) -> Iterator[OverrideWarning]:
+    """Yield a warning for each expired rule whose value the sync is about to remove from the files or from ConfigDB."""
     synced_keys = {entry.key for entry in rendering.data.ledger.synced}
-    for rule in rules:
-        if not (rule.is_expired(now) and rule.key in synced_keys and rule.scope.matches(rendering.data.node)):
-            continue
-        for source, document in files.items():
-            value = get_value(document, rule.key)
-            # Deeper rules may have changed parts of a mapping.
-            is_from_rule = isinstance(rule.value, dict) or is_json_equal(value, rule.target)
-            if is_from_rule and not is_json_equal(value, get_value(rendering.effective, (source, *rule.key))):
-                message = f"{rule} expired at {format_time(rule.expires_at or now)}"
-                yield OverrideWarning(WarningKind.EXPIRED, rule.key, message, rule.scope, rule.data_source)
-                break
+    for rule in rendering.expired:
+        if rule.expires_at and rendering.find_leftovers(rule, files if rule.key in synced_keys else rendering.stored):
+            message = f"{rule} expired at {format_time(rule.expires_at)}"
+            yield OverrideWarning(WarningKind.EXPIRED, rule.key, message, rule.scope, rule.data_source)
 
 
 def find_globals_input_warnings(

@@ -51,7 +51,8 @@ def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
     or another tool.
     """
     seen = rendering.synced_index.find_containing(key)
-    sources = {*rendering.targets.get(key, ()), *(entry.data_source for entry in seen if entry.key == key)}
+    sources = {*rendering.targets.get(key, ()), *rendering.expired_targets.get(key, ())}
+    sources.update(entry.data_source for entry in seen if entry.key == key)
     # The key may have been synced as part of a larger override, such as a mapping that has since been split.
     confirmed_sources = {
         entry.data_source for entry in seen if entry == _digest_key(rendering.effective, entry.key, entry.data_source)
@@ -65,6 +66,11 @@ def find_pending_sources(rendering: Rendering, key: KeyPath) -> list[str]:
             get_value(rendering.stored, (source, *key)), get_value(rendering.effective, (source, *key))
         )
     ]
+
+
+def _list_keys(rendering: Rendering) -> set[KeyPath]:
+    """Return the keys that are overridden, or whose former override may still be in the files or in ConfigDB."""
+    return {*rendering.targets, *rendering.expired_targets, *(entry.key for entry in rendering.data.ledger.synced)}
 
 
 def list_pending_keys(rendering: Rendering) -> frozenset[KeyPath]:
@@ -90,8 +96,7 @@ def forecast_expiries(rendering: Rendering) -> frozenset[ExpiryForecast]:
         expiry_times = sorted({rule.expires_at for rule in rules if rule.expires_at})
         for time in expiry_times[:_MAX_FORECASTS]:
             later = render(rendering.data, replace(NO_RULES, rules=tuple(rules)), time)
-            keys = {*later.targets, *(entry.key for entry in later.data.ledger.synced)}
-            pending = locate_pending_keys(later, (key for key in keys if key[0] == top_level_key))
+            pending = locate_pending_keys(later, (key for key in _list_keys(later) if key[0] == top_level_key))
             forecasts.add(ExpiryForecast(time, top_level_key, pending))
     return intern_value(frozenset(forecasts))
 
@@ -144,7 +149,7 @@ def compute_key_states(rendering: Rendering, deployments: Collection[KeyDeployme
     unsynced_removals = (entry for entry in deployments if entry.data_sources and entry.key not in rendering.targets)
     undeployed = {entry.key: _SYNCED_STATES[DeploymentState.UNKNOWN] for entry in unsynced_removals} | undeployed
     states, entries = {}, {entry.key: entry for entry in deployments}
-    for key in sorted({*rendering.targets, *undeployed, *(entry.key for entry in rendering.data.ledger.synced)}):
+    for key in sorted({*_list_keys(rendering), *undeployed}):
         state = compute_key_state(rendering, key, entries.get(key))
         if key in rendering.targets or state is _PENDING:
             states[key] = state

@@ -6,7 +6,6 @@ from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.core.inventory.nodes import Inventory, Node, get_innermost_value
 from configdb_sync.core.overrides.adoption import plan_adoption
-from configdb_sync.core.overrides.model.rule_set import RuleSet
 from configdb_sync.core.overrides.model.rules import iter_rule_leaves
 from configdb_sync.core.overrides.render.derived_values import GLOBALS
 from configdb_sync.core.overrides.render.rendering import Rendering
@@ -28,14 +27,14 @@ from configdb_sync.core.sync.read.node import OpenNode
 
 
 def find_override_warnings(
-    node: OpenNode, rendering: Rendering, rule_set: RuleSet, decisions: Mapping[str, Decision]
+    node: OpenNode, rendering: Rendering, decisions: Mapping[str, Decision]
 ) -> Iterator[OverrideWarning]:
     """Yield the warnings about one node's overrides, given the planned changes to each data source."""
     file_values = {name: item.source.file_values for name, item in decisions.items() if item.source.document}
     # Skip unchanged files. If an expired value is waiting for the user's decision, a sync would not clear the warning.
     changed_sources = {change.data_source for change in node.plan.changes}
     changing_files = {name: values for name, values in file_values.items() if name in changed_sources}
-    yield from find_expiry_warnings(rendering, rule_set.rules, changing_files, node.context.rules.now)
+    yield from find_expiry_warnings(rendering, changing_files)
     yield from find_state_warnings(rendering)
     yield from find_hold_warnings(rendering)
     yield from dict.fromkeys(find_gap_warnings(rendering, rendering.rules))
