@@ -56,6 +56,7 @@ def restore(session: Session, *, file: Path, replace: bool) -> None:
             f"The files of the unusable database were kept in {result.kept_directory}. They may contain passwords in"
             " clear text, so delete them when you no longer need them."
         )
+    show_message("All nodes count as unchecked until the next `configdb-sync sync` or `watch`.")
     show_message("If the old state was lost, replace any leaked token again.")
     show_message(
         "If you use the systemd services, run `configdb-sync admin services apply` so that they use the restored data."
