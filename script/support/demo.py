@@ -14,11 +14,12 @@ import sys
 import tempfile
 import textwrap
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from pathlib import Path
 
+import psutil
 import requests
 from rich.console import Console
 from rich.text import Text
@@ -40,6 +41,7 @@ NODES = "nodes"
 WIDTH = 96
 TENANT = "blue"
 HTTP_TIMEOUT_SECONDS = 120
+STOP_TIMEOUT_SECONDS = 10
 
 INTRODUCTION = """
 Fuel installs OpenStack clouds. It writes the settings of each server ("node") to YAML files in /etc/hiera, where
@@ -442,6 +444,12 @@ def main() -> int:
                 console.print(f"  {line}", markup=False, soft_wrap=True)
         session.print_paragraph(CONCLUSION)
     except KeyboardInterrupt:
+        # A signal that arrives while a command is starting leaves the command running, with nothing to stop it.
+        children = psutil.Process().children(recursive=True)
+        for child in children:
+            with suppress(psutil.NoSuchProcess):
+                child.kill()
+        psutil.wait_procs(children, timeout=STOP_TIMEOUT_SECONDS)
         console.print("demo: interrupted", style="red")
         return 128 + signal.SIGINT
     except (DemoError, ConfigDBSyncError, OSError) as error:
