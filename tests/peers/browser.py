@@ -11,6 +11,7 @@ from pathlib import Path
 import pip_directory
 from selenium.webdriver import Chrome, ChromeOptions, ChromeService
 from selenium.webdriver.remote.remote_connection import RemoteConnection
+from selenium.webdriver.support.wait import WebDriverWait
 
 from tests.peers.virtualenvs import CACHE, LOCK_DIRECTORY
 
@@ -43,6 +44,23 @@ def get_skip_reason() -> str | None:
     return None
 
 
+class Browser(Chrome):
+    """A browser that does not let a test read the wrong page."""
+
+    def get(self, url: str) -> None:
+        """Load a page, and fail unless it arrives. ChromeDriver reports only some network errors, and no HTTP error."""
+        self.execute_script("window.isPreviousPage = true")
+        super().get(url)
+        WebDriverWait(self, TIMEOUT_SECONDS, poll_frequency=0.05).until(
+            lambda _: self.execute_script("return !window.isPreviousPage && document.readyState === 'complete'")
+        )
+        error = self.execute_script(
+            "const status = performance.getEntriesByType('navigation')[0]?.responseStatus;"
+            "return (location.protocol === 'chrome-error:' || status >= 500) && `${status} ${document.body.innerText}`"
+        )
+        assert not error, f"cannot load {url}: {error}"
+
+
 @contextlib.contextmanager
 def run_browser(profile: Path) -> Iterator[Chrome]:
     """Yield a browser that uses the ``profile`` directory and records its console output."""
@@ -51,7 +69,7 @@ def run_browser(profile: Path) -> Iterator[Chrome]:
     for flag in (*FLAGS, f"--user-data-dir={profile}"):
         options.add_argument(flag)
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-    driver = Chrome(options=options, service=ChromeService(shutil.which("chromedriver")))
+    driver = Browser(options=options, service=ChromeService(shutil.which("chromedriver")))
     try:
         driver.set_page_load_timeout(TIMEOUT_SECONDS)
         # An accessibility check of a large page takes minutes on a busy machine, and the client has its own limit.

@@ -64,7 +64,7 @@ def share_statements(create_engine: Callable[..., sqlalchemy.Engine]) -> Callabl
 
 
 def copy_migrated_databases(upgrade: Callable[..., None], stack: ExitStack) -> Callable[..., None]:
-    """Wrap ``upgrade`` so that Alembic runs for the first new SQLite database, and later ones are copies of it."""
+    """Wrap ``upgrade`` so that only the first new SQLite database is created, and later ones are copies of it."""
     templates: dict[bootstrap.TableSet, sqlite3.Connection] = {}
 
     @functools.wraps(upgrade)
@@ -125,5 +125,5 @@ def pytest_collection_finish() -> None:
 def _share_database_setup() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch, ExitStack() as stack:
         patch.setattr(sqlalchemy, "create_engine", share_statements(sqlalchemy.create_engine))
-        patch.setattr(bootstrap, "_run_alembic_upgrade", copy_migrated_databases(bootstrap._run_alembic_upgrade, stack))
+        patch.setattr(bootstrap, "_create_or_upgrade", copy_migrated_databases(bootstrap._create_or_upgrade, stack))
         yield

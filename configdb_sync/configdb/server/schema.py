@@ -1,6 +1,6 @@
 """The tables of the embedded ConfigDB.
 
-Migrations create the tables, and a test checks that the result matches these definitions.
+A new database is created from these definitions. A test checks that the migrations give an old one the same tables.
 
 One row of ``documents`` holds the values and the overrides of a data source at one level. The root level uses empty
 strings rather than NULL for the level and its value, because the unique constraint would not apply to rows with NULL.
@@ -133,6 +133,11 @@ documents = sa.Table(
     sqlite_autoincrement=True,
 )
 
+# These columns are already compressed, so stop PostgreSQL from trying again on every write.
+for _column in (versions.c.key_digests, versions.c.body, blocks.c.body):
+    _statement = sa.DDL(f"ALTER TABLE %(table)s ALTER COLUMN {_column.name} SET STORAGE EXTERNAL")
+    sa.event.listen(_column.table, "after_create", _statement.execute_if(dialect="postgresql"))
+
 
 def _update_block_references(connection: Connection, old_address: str, new_address: str) -> None:
     """Make the versions that refer to the block at ``old_address`` refer to ``new_address``."""
@@ -142,6 +147,7 @@ def _update_block_references(connection: Connection, old_address: str, new_addre
 
 SCHEMA = TableSet(
     description="the ConfigDB database",
+    load_metadata=lambda: metadata,
     migrations_directory=Path(__file__).parent / "migrations",
     head="v0001",
     version_table="configdb_schema",

@@ -20,6 +20,7 @@ from configdb_sync.errors import StateError
 from configdb_sync.infrastructure.store import encryption, engine, schema, sqlite_files
 from configdb_sync.infrastructure.store.database import COMMITS, Database, OutcomeUnknownError
 from configdb_sync.infrastructure.store.encryption import EncryptedTable, EncryptionState
+lazy from configdb_sync.infrastructure.store import tenant_schema
 
 _MIGRATIONS = Path(__file__).parent / "migrations"
 _SCHEMA_LOCK_KEY = 0x636F6E66  # arbitrary, but the same in all processes
@@ -33,12 +34,14 @@ class TableSet:
 
     Attributes:
         description: What messages call a database with these tables.
+        load_metadata: Returns the definitions of all tables, from which a new database is created.
         head: The newest Alembic revision.
         version_table: The name of the table that stores the database's current revision.
         encrypted_tables: The tables with columns that can be encrypted.
     """
 
     description: str
+    load_metadata: Callable[[], sa.MetaData]
     migrations_directory: Path
     head: str
     version_table: str
@@ -50,7 +53,14 @@ class TableSet:
         return StoredFormat("the database", int(self.head.removeprefix("v")))
 
 
-STORE_TABLES = TableSet("the state database", _MIGRATIONS, "v0009", "configdb_sync_schema", schema.ENCRYPTED_TABLES)
+STORE_TABLES = TableSet(
+    "the state database",
+    lambda: tenant_schema.TENANTS.metadata,
+    _MIGRATIONS,
+    "v0009",
+    "configdb_sync_schema",
+    schema.ENCRYPTED_TABLES,
+)
 """The tables of the state database."""
 
 
@@ -155,7 +165,7 @@ def _migrate(database: Database, tables: TableSet) -> None:
                 COMMITS.create(connection, checkfirst=True)
             state = encryption.read_encryption_state(connection, tables.version_table)
             encryption.configure_cipher(database.cipher, state)  # A migration may rewrite encrypted columns.
-            _run_alembic_upgrade(connection, tables)
+            _create_or_upgrade(connection, tables)
             if state is not None:
                 for table in tables.encrypted_tables:
                     encryption.create_triggers(connection, table, encrypted=state.encrypted)
@@ -199,7 +209,7 @@ def _lock_sqlite_and_enable_wal(database: Database) -> Iterator[None]:
         os.close(lock_descriptor)
 
 
-def _run_alembic_upgrade(connection: Connection, tables: TableSet) -> None:
+def _create_or_upgrade(connection: Connection, tables: TableSet) -> None:
     alembic_config = config.Config()
     alembic_config.set_main_option("path_separator", "os")
     alembic_config.set_main_option("script_location", str(_MIGRATIONS).replace("%", "%%"))
@@ -207,6 +217,11 @@ def _run_alembic_upgrade(connection: Connection, tables: TableSet) -> None:
         "version_locations", str(tables.migrations_directory / "versions").replace("%", "%%")
     )
     alembic_config.attributes.update(connection=connection, version_table=tables.version_table)
+    if not sa.inspect(connection).has_table(tables.version_table):
+        # Fail if a table exists already, because it belongs to something else.
+        tables.load_metadata().create_all(connection, checkfirst=sa.CheckFirst.TYPES)
+        command.stamp(alembic_config, "head")
+        return
     try:
         command.upgrade(alembic_config, "head")
     except util.CommandError as error:

@@ -1,6 +1,6 @@
 """The tables of the state database.
 
-Migrations create the tables, and a test checks that the result matches these definitions.
+A new database is created from these definitions. A test checks that the migrations give an old one the same tables.
 
 Times are seconds since the epoch. The tenant tables are in ``tenant_schema``.
 """

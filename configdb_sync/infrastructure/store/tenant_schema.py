@@ -78,11 +78,11 @@ HOLDINGS = sa.Table(
     *_build_status_and_version_columns(),
     sa.UniqueConstraint("tenant", "environment"),
     sa.Index("ix_tenant_holdings_environment", "environment"),
-    # The migration creates this as a partial index on the rows where `home` is true. Declaring the condition here would
-    # make every command import both SQL dialects.
-    sa.Index("uq_tenant_holdings_home", "environment", unique=True),
     sqlite_autoincrement=True,
 )
+# Declaring this partial index in the table would make every command import both SQL dialects.
+_HOME_INDEX = "CREATE UNIQUE INDEX uq_tenant_holdings_home ON tenant_holdings (environment) WHERE home"
+sa.event.listen(HOLDINGS, "after_create", sa.DDL(_HOME_INDEX))
 
 RESOURCES = sa.Table(
     "tenant_resources",

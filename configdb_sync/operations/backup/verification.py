@@ -43,7 +43,6 @@ class DatabaseKind:
     """Describes how to open and verify either the state database or the ConfigDB database."""
 
     tables: TableSet
-    metadata: sa.MetaData
     create_row_check: Callable[[], _RowCheck]
 
     def open(self, url: str) -> Database:
@@ -89,8 +88,8 @@ class _ConfigDBRowCheck:
         )
 
 
-STATE_DATABASE = DatabaseKind(STORE_TABLES, schema.metadata, lambda: _is_state_row_intact)
-CONFIGDB_DATABASE = DatabaseKind(configdb_schema.SCHEMA, configdb_schema.metadata, _ConfigDBRowCheck)
+STATE_DATABASE = DatabaseKind(STORE_TABLES, lambda: _is_state_row_intact)
+CONFIGDB_DATABASE = DatabaseKind(configdb_schema.SCHEMA, _ConfigDBRowCheck)
 
 
 def verify_database(url: str, kind: DatabaseKind, *, needs_space: bool = False) -> None:
@@ -137,7 +136,7 @@ def _verify_pages(url: sa.URL, description: str) -> None:
 def _find_damaged_row(connection: Connection, kind: DatabaseKind) -> str | None:
     """Check all tables in definition order, and return a description of the first corrupt row, or None."""
     is_row_intact = kind.create_row_check()
-    for table in kind.metadata.tables.values():
+    for table in kind.tables.load_metadata().tables.values():
         # Decrypt here instead of in the query, so that an error can name the row.
         encrypted_types = {
             column.key: column.type for column in table.c if isinstance(column.type, (EncryptedBytes, EncryptedText))

@@ -65,10 +65,13 @@ def test_older_revision_is_upgraded(url: str, tmp_path: Path) -> None:
     (directory / "versions").mkdir(parents=True)
     (directory / "env.py").write_bytes((STORE_TABLES.migrations_directory / "env.py").read_bytes())
 
+    metadata = sa.MetaData()
+    sa.Table("things", metadata, sa.Column("name", sa.Text))
+
     def add_migration(revision: str, previous_revision: str | None, statement: str) -> TableSet:
         text = MIGRATION.format(revision=revision, previous_revision=previous_revision, statement=statement)
         (directory / "versions" / f"{revision}.py").write_text(text)
-        return TableSet("the test database", directory, revision, "test_schema")
+        return TableSet("the test database", lambda: metadata, directory, revision, "test_schema")
 
     first_tables = add_migration("v0001", None, "CREATE TABLE things (name TEXT)")
     with (
@@ -84,6 +87,13 @@ def test_older_revision_is_upgraded(url: str, tmp_path: Path) -> None:
         ):
             assert connection.execute(sa.text("SELECT name, size FROM things")).all() == [("one", 3)]
             assert connection.execute(sa.text("SELECT version_num FROM test_schema")).scalar() == "v0002"
+
+
+def test_table_of_another_program_is_not_adopted(url: str) -> None:
+    with closing(Database(url, description="the test database")) as database, database.transaction() as connection:
+        connection.exec_driver_sql("CREATE TABLE nodes (id INTEGER)")
+    with pytest.raises(StateError, match="its tables do not match"):
+        open_store(url)
 
 
 @pytest.mark.parametrize("begin_sql", ["BEGIN IMMEDIATE", "BEGIN; SELECT count(*) FROM sqlite_master"])
