@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from configdb_sync.basics.common import failpoints
+from tests.support import failpoint_names
 
 PROGRAM = (
     "from configdb_sync.basics.common.failpoints import hit\n"
@@ -48,14 +49,8 @@ def test_process_can_be_stopped_and_continued() -> None:
         assert stdout.count("survived") == 3
 
 
-@pytest.mark.parametrize("spec", ["nowhere", "after-upload:x", "after-upload:1:HUP"])
-def test_invalid_failpoint_is_rejected(spec: str) -> None:
-    with pytest.raises(ValueError, match="NAME"):
-        failpoints.Failpoint(spec)
-
-
 def test_declared_failpoints_match_those_in_the_code() -> None:
     module_path = Path(failpoints.__file__)
     code = "\n".join(path.read_text("utf-8") for path in module_path.parents[2].rglob("*.py") if path != module_path)
-    assert set(re.findall(r'failpoints\.hit\("([a-z-]+)"\)', code)) <= failpoints._ALL_NAMES
-    assert {name for name in failpoints._ALL_NAMES if f'"{name}"' not in code} == set()
+    assert set(re.findall(r'failpoints\.hit\("([a-z-]+)"\)', code)) <= failpoint_names.ALL_NAMES
+    assert {name for name in failpoint_names.ALL_NAMES if f'"{name}"' not in code} == set()

@@ -3,13 +3,12 @@
 import pytest
 
 from configdb_sync.api import ExitCode, ServiceStoppedError, SettingsError
-from configdb_sync.basics.common import failpoints
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.errors import RunOutcomeUnknownError
 from tests.core.deploy.conftest import NEW_OPTION, NEW_PASSWORD, NOVA, FuelCloud, format_option_key
 from tests.core.deploy.faults import interrupt
 from tests.core.deploy.memory_cloud import MemoryCloud
-from tests.support import processes
+from tests.support import failpoint_names, processes
 
 pytestmark = pytest.mark.slow
 
@@ -22,7 +21,7 @@ _DEFAULT_CASES = {("9.2", "transaction-started:1"), ("9.2", "transaction-request
     [
         pytest.param(release, failpoint, marks=() if (release, failpoint) in _DEFAULT_CASES else pytest.mark.long)
         for release in ("9.0.1", "9.2", "newton")
-        for name in sorted({*failpoints.DEPLOY_NAMES, "run-started", "run-done"})
+        for name in sorted({*failpoint_names.DEPLOY_NAMES, "run-started", "run-done"})
         for failpoint in (f"{name}:1", f"{name}:2")
     ],
 )

@@ -8,8 +8,9 @@ import pytest
 from configdb_sync.basics.common import failpoints
 from configdb_sync.infrastructure.http.session import ApiSession
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse
+from tests.support import failpoint_names
 
-_KILL_POINTS = failpoints.RULES_NAMES | {"after-upload", "before-write", "after-write"}
+_KILL_POINTS = failpoint_names.RULES_NAMES | {"after-upload", "before-write", "after-write"}
 
 
 class _Killed(BaseException):

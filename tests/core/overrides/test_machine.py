@@ -24,7 +24,6 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from configdb_sync.api import REMOVE
 from configdb_sync.api.wiring import embedded
 from configdb_sync.api.wiring.server_hooks import SessionHooks
-from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.configdb.server.app import create_app
@@ -38,6 +37,7 @@ from tests.core.overrides.interruptions import run_until_killed
 from tests.core.overrides.model import HIERARCHY, REMOVED, Model, RawBlocks, Rule, iter_leaves
 from tests.core.overrides.outputs import Outputs
 from tests.core.sync.fingerprint_audit import audit_skipped_nodes
+from tests.support import failpoint_names
 from tests.support.cloud import DEFAULT_SETTINGS, Cloud
 from tests.support.command_line import CommandLine
 from tests.support.configdb_server import Api
@@ -669,7 +669,7 @@ def test_next_sync_recovers_from_a_sync_killed_at_any_step(
         machine.optionally_sync_and_check(sync=True)
         if len(steps) <= kill_after:
             break
-    assert set(steps) >= failpoints.RULES_NAMES
+    assert set(steps) >= failpoint_names.RULES_NAMES
 
 
 @pytest.mark.slow

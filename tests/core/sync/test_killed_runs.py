@@ -16,10 +16,11 @@ import yaml
 
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.exit_codes import ExitCode
-from configdb_sync.basics.common.failpoints import RUN_NAMES, VARIABLE
+from configdb_sync.basics.common.failpoints import VARIABLE
 from configdb_sync.infrastructure.store.lease import LEASE_SECONDS
 from tests.support import processes
 from tests.support.command_line import CommandLine, snapshot_contents
+from tests.support.failpoint_names import RUN_NAMES
 from tests.support.processes import fork, wait_for_child
 from tests.support.trees import create_node_trees
 

@@ -26,7 +26,6 @@ from hypothesis.stateful import (
 )
 
 from configdb_sync.api import Workspace
-from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraReader
@@ -42,6 +41,7 @@ from tests.core.sync.editing import (
 )
 from tests.core.sync.fingerprint_audit import audit_skipped_nodes
 from tests.core.sync.helpers import change_stored_value, delete_local_records
+from tests.support import failpoint_names
 from tests.support.command_line import SKIP_TYPO_CHECKS, CommandLine, Result, create_command_line
 from tests.support.processes import fork, wait_for_child
 from tests.support.statuses import assert_all_views_agree
@@ -418,7 +418,7 @@ class SyncMachine(RuleBasedStateMachine):
         hidden_files = [path.name for path in self.nodes_dir.rglob("*") if path.name.startswith(".") and path.is_file()]
         assert [name for name in hidden_files if not name.endswith(".directory")] == []
 
-    @rule(failpoint=st.sampled_from(sorted(failpoints.RUN_NAMES)), count=st.integers(1, 4))
+    @rule(failpoint=st.sampled_from(sorted(failpoint_names.RUN_NAMES)), count=st.integers(1, 4))
     def kill_run(self, failpoint: str, count: int) -> None:
         wait_for_child(fork(self.sync_all_environments, f"{failpoint}:{count}"))
 

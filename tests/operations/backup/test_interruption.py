@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from configdb_sync.basics.common import failpoints, staging
+from configdb_sync.basics.common import staging
 from configdb_sync.basics.common.exit_codes import ExitCode
 from tests.operations.backup import damages
 from tests.operations.backup.damages import DATABASES
 from tests.operations.backup.installation import Installation
-from tests.support import processes
+from tests.support import failpoint_names, processes
 from tests.support.command_line import snapshot_contents
 
 RESTORE = "admin restore ROOT/good.tgz --replace"
@@ -33,7 +33,9 @@ def list_leftovers(installation: Installation) -> list[Path]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("failpoint", [*sorted(failpoints.RESTORE_NAMES), "database-emptied:2", "database-restored:2"])
+@pytest.mark.parametrize(
+    "failpoint", [*sorted(failpoint_names.RESTORE_NAMES), "database-emptied:2", "database-restored:2"]
+)
 def test_killed_restore_can_be_repeated_and_keeps_the_damaged_files(installation: Installation, failpoint: str) -> None:
     for name in DATABASES:
         damages.truncate(installation.state / name)
@@ -61,7 +63,7 @@ def test_sync_refuses_a_half_restored_new_master(installation: Installation, fai
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("failpoint", sorted({"backup-unpacked", *failpoints.EXPORT_NAMES}))
+@pytest.mark.parametrize("failpoint", sorted({"backup-unpacked", *failpoint_names.EXPORT_NAMES}))
 @pytest.mark.parametrize("next_command", [None, CONVERT])
 def test_leftovers_are_named_by_doctor_and_removed(
     installation: Installation, failpoint: str, next_command: str | None
