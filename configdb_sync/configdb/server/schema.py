@@ -135,8 +135,8 @@ documents = sa.Table(
 
 # These columns are already compressed, so stop PostgreSQL from trying again on every write.
 for _column in (versions.c.key_digests, versions.c.body, blocks.c.body):
-    _statement = sa.DDL(f"ALTER TABLE %(table)s ALTER COLUMN {_column.name} SET STORAGE EXTERNAL")
-    sa.event.listen(_column.table, "after_create", _statement.execute_if(dialect="postgresql"))
+    _sql = f"ALTER TABLE %(table)s ALTER COLUMN {_column.name} SET STORAGE EXTERNAL"
+    sa.event.listen(_column.table, "after_create", sa.DDL(_sql).execute_if("postgresql"))  # type: ignore[no-untyped-call]
 
 
 def _update_block_references(connection: Connection, old_address: str, new_address: str) -> None:

@@ -82,7 +82,7 @@ HOLDINGS = sa.Table(
 )
 # Declaring this partial index in the table would make every command import both SQL dialects.
 _HOME_INDEX = "CREATE UNIQUE INDEX uq_tenant_holdings_home ON tenant_holdings (environment) WHERE home"
-sa.event.listen(HOLDINGS, "after_create", sa.DDL(_HOME_INDEX))
+sa.event.listen(HOLDINGS, "after_create", sa.DDL(_HOME_INDEX))  # type: ignore[no-untyped-call]
 
 RESOURCES = sa.Table(
     "tenant_resources",
