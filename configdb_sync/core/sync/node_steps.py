@@ -18,7 +18,7 @@ from configdb_sync.core.sync.attribute.documents import load_documents
 from configdb_sync.core.sync.attribute.evidence import iter_versions
 from configdb_sync.core.sync.decide.changes import add_change, decide_with_overrides
 from configdb_sync.core.sync.decide.decision import Decision
-from configdb_sync.core.sync.decide.newer_overrides import iter_dispute_errors
+from configdb_sync.core.sync.decide.newer_overrides import iter_acceptance_warnings, iter_dispute_errors
 from configdb_sync.core.sync.decide.override_warnings import find_override_warnings
 from configdb_sync.core.sync.decide.plan_notes import add_notes_and_problems
 from configdb_sync.core.sync.decide.rendered_rules import follow_plugin_copies, render_rules
@@ -111,8 +111,9 @@ def _plan_documents(node: OpenNode) -> NodeWork:
 
     decisions = _decide_documents(node, documents, rendering)
     # With `--accept-node`, the disputed values become rules at the end of the sync, which ends their warnings.
-    is_accepting = rendering is not None and rendering.disputes and node.options.accept is Accept.NODE
-    if rendering is not None and node.supports_writes and not is_accepting:
+    if rendering is not None and rendering.disputes and node.options.accept is Accept.NODE:
+        plan.warnings += tuple(iter_acceptance_warnings(node, rendering))
+    elif rendering is not None and node.supports_writes:
         with node.optional_steps.guard(Step.WARNINGS):
             plan.warnings += tuple(find_override_warnings(node, rendering, decisions))
         if rendering.disputes:

@@ -65,6 +65,15 @@ def test_a_rotated_password_survives_a_restore_and_the_next_deployment(cloud: Cl
     assert (status, "restored backup" in details) == ("ERROR", True)
 
 
+def test_accepting_the_nodes_values_announces_the_rules(cloud: Cloud) -> None:
+    rotate(cloud)
+    for command in ("plan", "sync"):
+        output = cloud.cli(command, "--accept-node").out
+        assert f"changes the rules to keep the node's value of {PASSWORD}" in output
+        assert "tuesday" not in output
+    assert "changes the rules" not in cloud.cli("sync", "--accept-node").out
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "password"),

@@ -54,6 +54,7 @@ class WarningKind(StrEnum):
     MAYBE_SHADOWED = "maybe-shadowed"
     EXPIRED = "expired"
     EDITED = "edited"
+    ACCEPTED = "accepted"
     HELD_BACK = "held-back"
     GLOBALS_INPUT = "globals-input"
     GLOBALS_STALE = "globals-stale"

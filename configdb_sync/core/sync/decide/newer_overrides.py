@@ -6,12 +6,13 @@ from itertools import product
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.stages import Stage
-from configdb_sync.basics.hiera.keys import KeyPath
+from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value, is_prefix, iter_leaves, overlaps_any
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.render.disputes import build_dispute
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering
+from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument
 from configdb_sync.core.sync.attribute.manual_edits import format_masked_keys
 from configdb_sync.core.sync.attribute.overridden_leaves import replace_leaves
@@ -77,6 +78,13 @@ def _iter_newer_leaves(source: SourceDocument, rendering: Rendering) -> Iterator
             is_known = any(is_prefix(key, leaf) for key in same_keys)
             if overlaps_any(leaf, newer_keys) and not (is_same or is_parent or is_known):
                 yield leaf
+
+
+def iter_acceptance_warnings(node: OpenNode, rendering: Rendering) -> Iterator[OverrideWarning]:
+    """Yield a warning for each disputed key, whose value ``--accept-node`` stores as a rule."""
+    for key in sorted(node.context.rules.masker.mask_path(dispute.key) for dispute in rendering.disputes):
+        message = f"the sync changes the rules to keep the node's value of {format_key(key)}"
+        yield OverrideWarning(WarningKind.ACCEPTED, key, message)
 
 
 def iter_dispute_errors(node: OpenNode, rendering: Rendering) -> Iterator[NewerThanBackupError]:
