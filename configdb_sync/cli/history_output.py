@@ -431,7 +431,9 @@ def _format_key_change(change: KeyChange | KeyEntry) -> str:
     before, after = (text or "(absent)" for text in (change.before, change.after))
     scope = f" for {change.applies_to}" if change.applies_to else ""
     nodes = f" on {format_node_ids(change.nodes)}" if change.nodes else ""
-    return f"{format_key(change.key)}{scope}: {before} -> {after}{nodes}"
+    # One rule can change different values in two of a node's files.
+    sources = f" ({format_names(change.data_sources)})" if change.data_sources else ""
+    return f"{format_key(change.key)}{scope}: {before} -> {after}{nodes}{sources}"
 
 
 def _format_indented_change(leaf_change: LeafChange) -> str:

@@ -91,6 +91,15 @@ def test_an_old_change_keeps_its_values(cloud: Cloud) -> None:
     assert "password-" not in cloud.cli("history", "list", "--limit", 100, "--format", "json").out
 
 
+def test_rows_of_one_change_name_their_data_sources(cloud: Cloud) -> None:
+    cloud.write(2, "globals", {"nova": {"only_here": 1}})
+    cloud.sync()
+    cloud.env.overrides.set("nova.port", 7, node=2)
+    output = " ".join(cloud.cli("history", "list", "--key", "nova.port").out.split())
+    assert "(absent) -> 7 on node 2 (globals)" in output
+    assert "1 -> 7 on node 2 (astute)" in output
+
+
 def test_a_value_that_turns_out_to_be_secret_is_masked(cloud: Cloud) -> None:
     deploy(cloud, bind="CANARY-1", long=["CANARY-2"] * 50)
     cloud.env.overrides.set_many({"bind": Secret("CANARY-3"), "long": Secret(["x"])}, all_nodes=True)
