@@ -198,7 +198,7 @@ class Run(RunInputs):
             expected_plan = pin_plan(plan, options.plan_digest, approved_changes)
 
         context, node_ids = self._prepare_sync(approved_changes)
-        progress.start(node_ids, lambda: context.remote.applied_change, lambda: context.remote.planned_change)
+        progress.start(node_ids, context.remote)
         context.remote.register_with_owners()
         context.remote.store_secret_fields()
         with self.optional_steps.attempt(Step.STATUS):

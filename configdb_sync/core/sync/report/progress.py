@@ -1,7 +1,7 @@
 """Collect the node reports during a sync, and define the interface for progress listeners."""
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Protocol
 
 from configdb_sync.basics.common.clock import Clock
@@ -10,6 +10,7 @@ from configdb_sync.core.sync.plan import EnvironmentChange
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.core.sync.report.text import PrintableReport
 from configdb_sync.errors import ConfigDBSyncError
+lazy from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
 
 
 class RunProgress:
@@ -22,24 +23,17 @@ class RunProgress:
         self._clock = clock
         self._started_at, self._start_monotonic = clock.now(), clock.monotonic()
         self._node_ids: tuple[str, ...] = ()
-        self._get_applied_change: Callable[[], EnvironmentChange] = lambda: EnvironmentChange(False, "", ())
-        self._get_planned_change = self._get_applied_change
+        self._remote: RemoteEnvironment | None = None
         self._reports: dict[str, NodeReport] = {}
         self.fatal_error: ConfigDBSyncError | None = None
         self._lock = threading.Lock()
         self.missing_ids: tuple[str, ...] = ()
         self.removed_ids: frozenset[str] = frozenset()
 
-    def start(
-        self,
-        node_ids: Sequence[str],
-        get_applied_change: Callable[[], EnvironmentChange],
-        get_planned_change: Callable[[], EnvironmentChange],
-    ) -> None:
-        """Set the nodes to process, and the functions that return the applied and planned environment changes."""
+    def start(self, node_ids: Sequence[str], remote: RemoteEnvironment) -> None:
+        """Set the nodes to process, and the environment whose planned and applied changes are reported."""
         self._node_ids = tuple(node_ids)
-        self._get_applied_change = get_applied_change
-        self._get_planned_change = get_planned_change
+        self._remote = remote
 
     def add_node(self, node_id: str, report: NodeReport) -> None:
         """Add the report of a finished node."""
@@ -73,12 +67,12 @@ class RunProgress:
             environment=self._environment,
             started_at=self._started_at,
             seconds=self._clock.monotonic() - self._start_monotonic,
-            environment_change=self._get_applied_change(),
+            environment_change=self._remote.applied_change if self._remote else EnvironmentChange(False, "", ()),
             nodes=tuple(reports),
             fatal_error=self.fatal_error,
             unattempted_nodes=tuple(remaining_ids) if self.fatal_error else (),
             stage=self._stage,
-            planned_change=self._get_planned_change(),
+            planned_change=self._remote.planned_change if self._remote else None,
             missing_ids=tuple(node_id for node_id in self.missing_ids if node_id not in self.removed_ids),
             removed_ids=self.removed_ids,
         )
