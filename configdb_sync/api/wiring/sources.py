@@ -27,7 +27,6 @@ from configdb_sync.core.inventory.discovery import iter_environment_ids
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.read.context import DocumentSource
-from configdb_sync.core.sync.read.from_files import FileSource
 from configdb_sync.core.sync.read.from_nailgun import NailgunSource
 from configdb_sync.core.sync.stages import format_note_log_line
 from configdb_sync.errors import ConfigDBError, EnvironmentMismatchError, NailgunError, NodeError, SettingsError
@@ -65,7 +64,7 @@ class NodeSource:
 
     nodes: Nodes
     node_list: NailgunNodeList | None = None
-    source: DocumentSource = field(default_factory=FileSource)
+    source: DocumentSource = field(default_factory=DocumentSource)
     load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()
     nailgun: NailgunClient | None = None
 

@@ -8,7 +8,7 @@ import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from functools import cache
 
 from configdb_sync.basics.common import failpoints
@@ -46,9 +46,8 @@ from configdb_sync.core.sync.owners import Owners
 from configdb_sync.core.sync.plan import NodePlan, Plan, pin_plan, sort_node_plans
 from configdb_sync.core.sync.read.active_rules import RunRules
 from configdb_sync.core.sync.read.configdb_environment import RemoteEnvironment
-from configdb_sync.core.sync.read.context import DocumentSource, RunContext, RunInputs
+from configdb_sync.core.sync.read.context import RunContext, RunInputs
 from configdb_sync.core.sync.read.fingerprint import encode_fingerprint
-from configdb_sync.core.sync.read.from_files import FileSource
 from configdb_sync.core.sync.report.outcome import NodeReport, Report
 from configdb_sync.core.sync.report.progress import NullListener, ProgressListener, RunProgress
 from configdb_sync.core.sync.report.text import PrintablePlan
@@ -129,7 +128,6 @@ class Run(RunInputs):
     journal: RunJournal | None = None
     deadline: Deadline | None = None
     owners: Owners
-    source: DocumentSource = field(default_factory=FileSource)
     can_forget_nodes: bool = True
     tracker: SyncTracker | None = None
     open_editor: Callable[..., AbstractContextManager[OverrideEditor]]

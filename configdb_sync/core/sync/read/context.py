@@ -2,12 +2,11 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Protocol
 
 from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.common.optional_steps import OptionalSteps
-from configdb_sync.basics.hiera.documents import HieraDocument
+from configdb_sync.basics.hiera.documents import HieraDocument, HieraReader
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.core.overrides.model.rules import Rule
@@ -24,18 +23,22 @@ from configdb_sync.infrastructure.store.approvals import UnsafeChange
 from configdb_sync.infrastructure.store.records import RecordStore
 
 
-class DocumentSource(Protocol):
-    """The interface for converting a node's data, from its files or from Nailgun, into documents."""
+class DocumentSource:
+    """Converts a node's data into documents. This base class parses the node's Hiera files. Thread-safe."""
 
-    @property
-    def supports_writes(self) -> bool:
-        """Whether the documents are real files. If so, syncs write to them, and they may contain overrides."""
+    supports_writes = True
+    """Whether the documents are real files. If so, syncs write to them, and they may contain overrides."""
 
-    def prepare_snapshot(self, snapshot: NodeSnapshot, context: RunContext, /) -> NodeSnapshot:
+    def __init__(self) -> None:
+        self._reader = HieraReader()
+
+    def prepare_snapshot(self, snapshot: NodeSnapshot, _context: RunContext, /) -> NodeSnapshot:
         """Return a snapshot that has one file for each document."""
+        return snapshot
 
-    def parse(self, file: NodeFile, /) -> HieraDocument:
+    def parse(self, file: NodeFile) -> HieraDocument:
         """Parse a file. Raises ``DocumentError``."""
+        return self._reader.read(file.content)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,7 +55,7 @@ class RunInputs:
 
     client: ConfigDBClient
     nodes: Nodes
-    source: DocumentSource
+    source: DocumentSource = field(default_factory=DocumentSource)
     options: RunOptions
     node_list: NailgunNodeList | None = None
     load_nailgun_data: Callable[[str], Sequence[Document] | None] = lambda _: ()

@@ -16,7 +16,7 @@ from configdb_sync.basics.common import jsonvalues
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraDocument, build_document_from_values
 from configdb_sync.basics.hiera.layouts import Layout, extract_facts
-from configdb_sync.core.sync.read.context import RunContext
+from configdb_sync.core.sync.read.context import DocumentSource, RunContext
 from configdb_sync.fuel.nodes.nailgun import ASTUTE_FILE, NailgunNodes, build_document_file
 from configdb_sync.fuel.nodes.node_files import NodeFile, NodeSnapshot
 
@@ -24,12 +24,13 @@ _FUEL10_DATA_SOURCES = ("node", "cluster")
 """The data sources of Newton's two base files."""
 
 
-class NailgunSource:
+class NailgunSource(DocumentSource):
     """A ``DocumentSource`` for Nailgun's deployment data."""
 
     supports_writes = False
 
     def __init__(self, nodes: NailgunNodes) -> None:
+        super().__init__()
         self._nodes = nodes
 
     @cached_property
