@@ -2,12 +2,12 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import partial
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera import hierarchy
+from configdb_sync.basics.hiera.data_source_config import list_data_sources
 from configdb_sync.basics.hiera.data_sources import NodeMap, map_data_sources_to_files
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.layouts import NodeFacts, detect_layout, extract_facts
@@ -159,7 +159,7 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
     If nothing has changed since the node was last in sync, the result is a ``NodePlan`` that contains no changes.
     Raises ``ConfigDBSyncError`` if the node cannot be synced at all.
     """
-    node_id, identifier = snapshot.node_id, NodeIdentifier(context.run)
+    node_id, options = snapshot.node_id, context.run.options
     snapshot = context.run.source.prepare_snapshot(snapshot, context)
     remote = None
     with context.run.optional_steps.guard(Step.FINGERPRINTS):
@@ -179,10 +179,12 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
     base_documents = {path: _parse_base_file(context, snapshot, path) for path in layout.base_files}
     base_values = {path: document.values for path, document in base_documents.items()}
     facts = extract_facts(layout, base_values)
-    identifier.check(snapshot, facts, layout)
-    node_map = map_data_sources_to_files(identifier.list_data_sources(layout, facts.scope), facts.scope, paths)
+    NodeIdentifier(context.run).check(snapshot, facts, layout)
+    node_map = map_data_sources_to_files(
+        list_data_sources(layout, facts.scope, options.data_sources), facts.scope, paths
+    )
     snapshot = rebuild_broken_files(context, snapshot, node_map.sources)
-    levels = context.run.options.addresses.resolve_facts(facts.scope)
+    levels = options.addresses.resolve_facts(facts.scope)
     context.remote.claim_level(levels, node_id)
     if remote is None or remote.levels != levels:
         remote = context.open_remote_node(levels)
@@ -198,7 +200,7 @@ def open_node(context: RunContext, snapshot: NodeSnapshot) -> OpenNode | NodePla
         base_documents,
         facts,
         node_map,
-        IdentityGuard(layout, base_values, partial(identifier.identify, layout)),
+        IdentityGuard(layout, base_values, options),
         NodeRecords(context.records.load(node_id), context.records.load_newer(node_id)),
         remote,
         record_hierarchy(node_hierarchy, snapshot, facts, plan, context.run.source.parse),

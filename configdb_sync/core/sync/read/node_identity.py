@@ -4,18 +4,18 @@ A sync must never write an override that changes a node's identity, such as its 
 the node, so the override could never be removed.
 """
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
-from configdb_sync.basics.common.jsonvalues import Document, Json
+from configdb_sync.basics.common.jsonvalues import Document
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.data_source_config import list_data_sources
-from configdb_sync.basics.hiera.data_sources import DataSource
 from configdb_sync.basics.hiera.layouts import Layout, NodeFacts, extract_facts, would_change_layout
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.report.warnings import OverrideWarning, WarningKind
+from configdb_sync.core.sync.options import RunOptions
 from configdb_sync.core.sync.plan import FileAction
 from configdb_sync.core.sync.read.context import RunInputs
 from configdb_sync.errors import ConfigDBSyncError, EnvironmentMismatchError, NodeError, NodeFileError
@@ -100,29 +100,17 @@ class NodeIdentifier:
             )
         return [role for role in roles for data in documents if role not in data.get("roles", roles)]
 
-    def list_data_sources(self, layout: Layout, facts: Mapping[str, Json]) -> tuple[DataSource, ...]:
-        """Return the data sources of a node with these facts. Raises ``SettingsError`` for an invalid entry."""
-        return list_data_sources(layout, facts, self.run.options.data_sources)
-
-    def identify(
-        self, layout: Layout, base_documents: Mapping[str, Document]
-    ) -> tuple[NodeFacts, LevelPath, tuple[str, ...]]:
-        """Return the facts, the levels and the data source names of a node with these base files."""
-        facts = extract_facts(layout, base_documents)
-        data_source_names = tuple(source.name for source in self.list_data_sources(layout, facts.scope))
-        return facts, self.run.options.addresses.resolve_facts(facts.scope), data_source_names
-
 
 @dataclass(frozen=True)
 class IdentityGuard:
     """Prevents a sync from writing overrides that would change a node's identity.
 
-    ``base`` maps the path of each base file to its values. ``identify`` computes the identity from such a mapping.
+    ``base`` maps the path of each base file to its values.
     """
 
     layout: Layout
     base: Mapping[str, Document] = field(repr=False)
-    identify: Callable[[Mapping[str, Document]], object]
+    options: RunOptions
 
     def check(self, path: str, action: FileAction, base_values: Document, target: Document) -> None:
         """Raise ``NodeFileError`` if writing ``target`` would change the node's identity, such as its ``uid``.
@@ -149,7 +137,12 @@ class IdentityGuard:
 
     def _is_identity_preserved(self, path: str, base_values: Document, target: Document) -> bool:
         try:
-            new_identity = self.identify({**self.base, path: target})
-            return new_identity == self.identify({**self.base, path: base_values})
+            return self._identify(path, target) == self._identify(path, base_values)
         except ConfigDBSyncError:
             return False
+
+    def _identify(self, path: str, values: Document) -> tuple[NodeFacts, LevelPath, list[str]]:
+        """Return the node's facts, levels and data source names if the base file at ``path`` had these values."""
+        facts = extract_facts(self.layout, {**self.base, path: values})
+        sources = list_data_sources(self.layout, facts.scope, self.options.data_sources)
+        return facts, self.options.addresses.resolve_facts(facts.scope), [source.name for source in sources]
