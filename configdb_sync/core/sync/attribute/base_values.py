@@ -175,7 +175,7 @@ def derive_node_values(
     if file is None:
         return NodeValues(source, {})
     overridden = {} if record is None else record.overridden
-    leaves = _AttributedLeaves()
+    base_leaves, unknown, taken_over, edited, origins = {}, {}, {}, [], []
     for key, state in overridden.items():
         for leaf in iter_overridden_leaves(key, state, file.values.get(key, ABSENT)):
             if source.lacks_override(leaf):
@@ -183,50 +183,33 @@ def derive_node_values(
             was_unknown = leaf.path in state.unknown_leaves
             if leaf.path in source.ambiguous_leaves:
                 # Even if Nailgun can supply the base value, that does not prove that the override was removed.
-                leaves.add(leaf, Origin.UNKNOWN, evidence, ambiguity_winner, was_unknown=was_unknown)
+                origin, winner = Origin.UNKNOWN, ambiguity_winner
             else:
-                origin = find_origin(leaf, evidence, was_unknown=was_unknown)
-                leaves.add(leaf, origin, evidence, accept, was_unknown=was_unknown)
-    if not leaves.base_values:
+                origin, winner = find_origin(leaf, evidence, was_unknown=was_unknown), accept
+            origins.append(origin)
+            base_leaves[leaf.path] = _choose_node_value(leaf, origin, evidence, winner)
+            if origin is Origin.PERSON:
+                edited.append(leaf)
+                if was_unknown:
+                    # The origin of the value before the edit was unknown, and the edit does not resolve that.
+                    unknown[leaf.path] = leaf.written_values[-1]
+            elif origin is Origin.FUEL and leaf.is_unchanged:
+                taken_over[leaf.path] = leaf.file_value
+            elif origin is Origin.UNKNOWN and winner is Accept.NEITHER:
+                unknown[leaf.path] = leaf.file_value
+    if not base_leaves:
         # Do not copy the mapping: ``_has_nothing_to_merge`` compares it with ``file.values`` by identity.
         return NodeValues(source, file.values)
     base_blocks = {key: state.node_value for key, state in overridden.items()}
-    values = replace_leaves(file.values, leaves.base_values, base_blocks)
+    values = replace_leaves(file.values, base_leaves, base_blocks)
     return NodeValues(
         source,
         values,
-        unknown_leaves=leaves.unknown,
-        edited_leaves=leaves.edited,
-        taken_over_leaves=leaves.taken_over,
-        origins=leaves.origins,
+        unknown_leaves=unknown,
+        edited_leaves=edited,
+        taken_over_leaves=taken_over,
+        origins=origins,
     )
-
-
-@dataclass(repr=False)
-class _AttributedLeaves:
-    """Collects the base value of each overridden key, and classifies the keys for ``NodeValues``."""
-
-    base_values: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
-    unknown: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
-    origins: list[Origin] = field(default_factory=list)
-    edited: list[OverriddenLeaf] = field(default_factory=list)
-    taken_over: dict[KeyPath, JsonOrAbsent] = field(default_factory=dict)
-
-    def add(
-        self, leaf: OverriddenLeaf, origin: Origin, evidence: Evidence, accept: Accept, *, was_unknown: bool
-    ) -> None:
-        """Record the base value of an overridden key, depending on who wrote the value in the file."""
-        self.origins.append(origin)
-        self.base_values[leaf.path] = _choose_node_value(leaf, origin, evidence, accept)
-        if origin is Origin.PERSON:
-            self.edited.append(leaf)
-            if was_unknown:
-                # The origin of the value before the edit was unknown, and the edit does not resolve that.
-                self.unknown[leaf.path] = leaf.written_values[-1]
-        elif origin is Origin.FUEL and leaf.is_unchanged:
-            self.taken_over[leaf.path] = leaf.file_value
-        elif origin is Origin.UNKNOWN and accept is Accept.NEITHER:
-            self.unknown[leaf.path] = leaf.file_value
 
 
 def _choose_node_value(leaf: OverriddenLeaf, origin: Origin, evidence: Evidence, accept: Accept) -> JsonOrAbsent:
