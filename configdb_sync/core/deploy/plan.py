@@ -218,7 +218,6 @@ class NodeChanges:
         kept_options: Formerly overridden options that can be restored from a backup without Fuel tasks.
         untouched_options: Formerly overridden options whose original values are still in the file.
         restarts: The daemons that will restart to read the options, or None if unknown.
-        direct_obstacle: The reason why the changes require Fuel tasks, or None. See ``direct_or_tasks``.
         data_obstacle: The reason why no option on this node can be written without Fuel tasks, or None. The cause is
             the Fuel release or the node's data, rather than a particular change.
         unused_options: The changed options that no running daemon uses, although their configuration file exists on the
@@ -246,7 +245,6 @@ class NodeChanges:
     kept_options: frozenset[ServiceOption] = frozenset()
     untouched_options: frozenset[ServiceOption] = frozenset()
     restarts: tuple[str, ...] | None = None
-    direct_obstacle: str | None = None
     data_obstacle: str | None = None
     unused_options: frozenset[ServiceOption] = frozenset()
     idle_agents: frozenset[str] = frozenset()

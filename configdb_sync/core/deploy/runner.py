@@ -34,6 +34,7 @@ from configdb_sync.core.deploy.execute.task_batches import finish_transaction
 from configdb_sync.core.deploy.history import RolloutHistory
 from configdb_sync.core.deploy.journal import JournalEntry, OpenBatch
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, RolloutPlan
+from configdb_sync.core.deploy.prepare.direct_or_tasks import find_direct_obstacle
 from configdb_sync.core.deploy.prepare.service_starts import add_health_warnings
 from configdb_sync.core.deploy.report import RETRY_HINT, DegradedClusterError, RolloutFailedError, RolloutReport
 from configdb_sync.core.deploy.show.report_text import format_still_open
@@ -350,7 +351,7 @@ def _check_unchanged(rollout: Rollout, batch: Batch) -> None:
             reason = changes.condition.obstacle if changes else "the node has left the environment"
             raise RolloutFailedError(str(reason), node=node_id, hint=RETRY_HINT)
         is_confirmed = {key.effect for key in changes.keys} <= {key.effect for key in batch.keys[node_id]}
-        needs_tasks = changes.condition.has_failed or changes.direct_obstacle
+        needs_tasks = changes.condition.has_failed or find_direct_obstacle(changes)
         if not is_confirmed or (batch.is_direct and needs_tasks):
             raise PlanChangedError(
                 f"the overrides or the status of node {node_id} have changed since the plan was confirmed",

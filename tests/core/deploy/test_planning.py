@@ -130,7 +130,7 @@ def test_only_selected_nodes_without_an_obstacle_are_deployed_and_the_others_are
     [
         ({}, {}, True),
         ({"condition": NodeCondition(has_failed=True)}, {}, False),
-        ({"direct_obstacle": "a reason"}, {}, False),
+        ({"data_obstacle": "a reason"}, {}, False),
         ({"unused_options": NOVA_OPTION.options}, {}, True),
         ({}, {"is_noop": True}, False),
         ({}, {"is_redeployment": True}, False),

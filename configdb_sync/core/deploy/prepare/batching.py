@@ -11,6 +11,7 @@ from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.clusters import CLUSTERS, CONTROL_PLANE, ClusterKind, list_clustered_roles
 from configdb_sync.core.deploy.plan import Batch, BatchSize, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
+from configdb_sync.core.deploy.prepare.direct_or_tasks import find_direct_obstacle
 from configdb_sync.core.deploy.prepare.service_starts import iter_started_daemons
 from configdb_sync.core.deploy.prepare.traffic_hazards import match_keys
 from configdb_sync.core.deploy.prepare.warnings import list_interruptions, list_warnings
@@ -171,8 +172,8 @@ def _choose_direct_nodes(
     for changes in candidates:
         if changes.condition.has_failed:
             reasons[changes.node.id] = "the last deployment failed, so Fuel's tasks must repair the node"
-        elif changes.direct_obstacle:
-            reasons[changes.node.id] = changes.direct_obstacle
+        elif obstacle := find_direct_obstacle(changes):
+            reasons[changes.node.id] = obstacle
     direct_ids = {changes.node.id for changes in candidates} - reasons.keys()
     for group in groups:
         node_ids = {changes.node.id for changes in group.nodes}
@@ -211,7 +212,7 @@ def _sort_members(members: Sequence[NodeChanges]) -> list[NodeChanges]:
         condition = changes.condition
         is_primary = any(role.startswith("primary-") for role in changes.node.roles)
         # Writing options does not create accounts, so a node that would reveal a bad value may precede the primary.
-        idle_count = 0 if changes.direct_obstacle else len(changes.idle_agents)
+        idle_count = 0 if find_direct_obstacle(changes) else len(changes.idle_agents)
         urgency = not condition.down, not condition.has_failed, not changes.is_started
         return *urgency, len(changes.unused_options), idle_count, not is_primary, natural_sort_key(changes.node.id)
 

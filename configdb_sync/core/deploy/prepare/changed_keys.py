@@ -185,15 +185,13 @@ class ChangeFinder:
     def _add_options(
         self, changes: NodeChanges, rendering: Rendering, entries: NodeKeys, masker: Masker
     ) -> NodeChanges:
-        """Add the desired service option values to a node's changes, and determine whether Fuel tasks are needed."""
+        """Add the desired service option values to a node's changes, and whether only Fuel tasks may write them."""
         options = {option for key in changes.keys for option in key.options | key.dropped_options}
         if not options:
             return changes
         desired = {option: entry for option, entry in list_desired_options(rendering).items() if option in options}
         released = {option for key in changes.keys for option in key.released_options} - desired.keys()
         kept, untouched = list_kept_options(entries) & released, list_untouched_options(entries) & released
-        data_obstacle = self.find_data_obstacle(rendering, masker)
-        direct_obstacle = data_obstacle or direct_or_tasks.find_key_obstacle(changes.keys, desired, kept | untouched)
         reverted = dict(_iter_base_values(rendering, options - desired.keys()))
         return replace(
             changes,
@@ -201,8 +199,7 @@ class ChangeFinder:
             reverted_options=reverted,
             kept_options=kept,
             untouched_options=untouched,
-            direct_obstacle=direct_obstacle,
-            data_obstacle=data_obstacle,
+            data_obstacle=self.find_data_obstacle(rendering, masker),
         )
 
     def find_data_obstacle(self, rendering: Rendering, masker: Masker) -> str | None:

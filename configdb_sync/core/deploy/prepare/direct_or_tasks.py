@@ -14,7 +14,7 @@ from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import OPTION_PARAMETERS, KeyPath, format_key
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
-from configdb_sync.core.deploy.plan import ChangedKey
+from configdb_sync.core.deploy.plan import ChangedKey, NodeChanges
 from configdb_sync.core.overrides.options.service_options import (
     ServiceOption,
     find_missing_mapping,
@@ -27,6 +27,12 @@ from configdb_sync.core.overrides.tracking.task_effects import OPTIONS_TASK
 
 _FILTER_KEY = "configuration_options"
 _ORDINARY_PARAMETERS = frozenset({*OPTION_PARAMETERS, "notify", "subscribe", "require", "before", "tag"})
+
+
+def find_direct_obstacle(changes: NodeChanges) -> str | None:
+    """Return the reason why a node's changes require Fuel tasks, or None."""
+    restorable = changes.kept_options | changes.untouched_options
+    return changes.data_obstacle or find_key_obstacle(changes.keys, changes.desired_options, restorable)
 
 
 def find_release_obstacle(task_ids: Collection[str]) -> str | None:

@@ -12,7 +12,6 @@ from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.wording import group_by_line, sanitize_line
 from configdb_sync.basics.hiera.keys import format_key
 from configdb_sync.core.deploy.plan import Batch, ChangedKey, NodeChanges, PlanOptions, RolloutPlan
-from configdb_sync.core.deploy.prepare.direct_or_tasks import find_key_obstacle
 from configdb_sync.core.deploy.prepare.file_checks import NodeFacts, list_deciding_daemons, list_outdated_daemons
 from configdb_sync.core.overrides.options.cinder_backends import find_wrong_section
 from configdb_sync.core.overrides.options.service_options import OptionTexts, ServiceOption, is_same_option
@@ -246,7 +245,7 @@ def drop_keys(changes: NodeChanges, dropped: Collection[ChangedKey]) -> NodeChan
     gone = {name for key in dropped for name in key.known_options} - {
         name for key in keys for name in key.known_options
     }
-    changes = replace(
+    return replace(
         changes,
         keys=keys,
         changed_names=tuple(name for name in changes.changed_names if name not in set(map(str, gone))),
@@ -255,13 +254,6 @@ def drop_keys(changes: NodeChanges, dropped: Collection[ChangedKey]) -> NodeChan
         kept_options=changes.kept_options - gone,
         untouched_options=changes.untouched_options - gone,
     )
-    return _update_direct_obstacle(changes)
-
-
-def _update_direct_obstacle(changes: NodeChanges) -> NodeChanges:
-    restorable = changes.kept_options | changes.untouched_options
-    obstacle = changes.data_obstacle or find_key_obstacle(changes.keys, changes.desired_options, restorable)
-    return replace(changes, direct_obstacle=obstacle)
 
 
 def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
@@ -281,14 +273,13 @@ def _add_facts(changes: NodeChanges, facts: NodeFacts) -> NodeChanges:
         # Lines that an earlier batch left unchecked are restored and written again, even if they have the new value.
         is_written = option.resource_type in written_types or changes.condition.has_unchecked_lines
         daemons += list_deciding_daemons(entry) if is_written else list_outdated_daemons(entry)
-    changes = replace(
+    return replace(
         changes,
         kept_options=changes.kept_options.intersection(texts),
         restarts=tuple(sorted({daemon.name for daemon in daemons})),
         idle_agents=frozenset(daemon.name for daemon in daemons if daemon.is_idle),
         unused_options=frozenset(option for option, entry in facts.items() if entry.file and not entry.daemons),
     )
-    return _update_direct_obstacle(changes)
 
 
 def _describe_other_file_changes(facts: NodeFacts, restarts: Collection[str]) -> list[str]:
