@@ -6,7 +6,6 @@ from dataclasses import dataclass, field, replace
 from configdb_sync.basics.common.jsonvalues import Json, dumps_canonical
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.queries.search import Search
 lazy from configdb_sync.core.sync.cleanup.stored_data import Place, StoredData
 
@@ -22,24 +21,12 @@ class StoredKey:
     levels: tuple[LevelPath, ...]
 
 
-def find_stored_keys(storage: OverrideStorage, level_paths: Iterable[LevelPath], search: Search) -> list[StoredKey]:
-    """Return the matching keys in the values and overrides at these levels and above.
-
-    The entries for each key are ordered from the environment level down. Raises ``ConfigDBError``.
-    """
-    return _group_equal_values_by_depth(
-        StoredKey(source, path, kind, value, (levels,))
-        for levels, source, kind, document in storage.iter_documents(level_paths)
-        for path, value in search.find_matches((source, kind), document)
-    )
-
-
-def find_everywhere(stored: Iterable[StoredData], search: Search) -> list[StoredKey]:
-    """Return the matching keys in any stored data."""
+def find_stored_keys(stored: Iterable[StoredData], search: Search) -> list[StoredKey]:
+    """Return the matching keys in stored data. The entries for each key are ordered from the environment level down."""
     return _group_equal_values_by_depth(
         StoredKey(data.data_source, path, data.place.value, value, (data.levels,))
         for data in stored
-        for path, value in search.find_matches(data.data_source, data.document)
+        for path, value in search.find_matches((data.data_source, data.place), data.document)
     )
 
 

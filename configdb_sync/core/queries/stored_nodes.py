@@ -24,7 +24,7 @@ from configdb_sync.core.queries.comparison import Difference
 from configdb_sync.core.queries.node_settings import read_node_settings
 from configdb_sync.core.queries.results import Comparison, MissingKeyError, SearchResult
 from configdb_sync.core.queries.search import KeyMatch, Pattern, Search, group_matches
-from configdb_sync.core.queries.stored_keys import StoredKey, find_everywhere, find_stored_keys
+from configdb_sync.core.queries.stored_keys import StoredKey, find_stored_keys
 from configdb_sync.core.readers.model import ReaderMap
 from configdb_sync.errors import NodeError, SettingsError, UnknownNameError
 from configdb_sync.infrastructure.store.database import Database
@@ -36,7 +36,7 @@ lazy from configdb_sync.core.queries.node_values import (
     look_up_values,
     restrict_settings,
 )
-lazy from configdb_sync.core.sync.cleanup.stored_data import OUT_OF_REACH, Place, iter_stored_data
+lazy from configdb_sync.core.sync.cleanup.stored_data import OUT_OF_REACH, Place, StoredData, iter_stored_data
 lazy from configdb_sync.infrastructure.store.text_search import list_tables_with_text
 
 
@@ -177,7 +177,9 @@ class StoredNodes:
         if self.selection.selects_all_nodes:
             innermost_paths += self.inventory.vacant_levels
         search = Search(pattern, load_masker(self.client, self.environment.id, self.base_masker, innermost_paths))
-        matches = find_stored_keys(storage, innermost_paths, search)
+        documents = storage.iter_documents(innermost_paths)
+        stored = (StoredData(Place(kind), document, source, levels) for levels, source, kind, document in documents)
+        matches = find_stored_keys(stored, search)
         return SearchResult(_mask_matches(matches, pattern, search.masker), tuple(self.notes))
 
     def find_secret(self, pattern: Pattern, view: OverrideView, database: Database) -> SearchResult[StoredKey]:
@@ -185,7 +187,7 @@ class StoredNodes:
         levels = {node.levels[:depth] for node in self.nodes for depth in range(len(node.levels) + 1)}
         stored = iter_stored_data(view, database)
         search = Search(pattern, self._load_masker(self.base_masker))
-        matches = find_everywhere(
+        matches = find_stored_keys(
             (data for data in stored if self.selection.selects_all_nodes or data.levels in levels), search
         )
         in_tables = (
