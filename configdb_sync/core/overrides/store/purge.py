@@ -4,11 +4,12 @@ This module bypasses ``OverrideEditor.change``, because that method would keep t
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from collections.abc import Set as AbstractSet
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
+from typing import Any
 
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE, PURGE_COMMENT
 from configdb_sync.core.inventory.keys import overlaps_any
@@ -38,7 +39,7 @@ def purge_rules(storage: OverrideStorage, sources: AbstractSet[str], now: dateti
         storage.archive.purge(lambda _: ())
     else:
         purged_rules = _select_archived_rules(storage, sources, now)
-        storage.archive.purge(partial(_strip_archived_changes, purged_rules, sources))
+        storage.archive.purge(partial(_strip_changes, purged_rules, sources))
     return rule_count
 
 
@@ -76,15 +77,6 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
     def drop_purged(candidates: tuple[Rule, ...]) -> tuple[Rule, ...]:
         return tuple(rule for rule in candidates if rule not in purged_rules)
 
-    history = []
-    for change in rule_set.history:
-        blocks = tuple(block for block in change.blocks if block.data_source not in sources)
-        stripped_change = replace(
-            change, removed=drop_purged(change.removed), added=drop_purged(change.added), blocks=blocks
-        )
-        if stripped_change.removed or stripped_change.added or blocks or stripped_change == change:
-            history.append(_drop_key_changes(stripped_change, change, sources))
-
     def drop_purged_values(values: Iterable[ChangedValue]) -> tuple[ChangedValue, ...]:
         # The labels contain the values.
         return tuple(value for value in values if not any(map(value.is_partly_set_by, purged_rules)))
@@ -97,7 +89,7 @@ def _without_rules_of_sources(storage: OverrideStorage, rule_set: RuleSet, sourc
     return replace(
         rule_set,
         rules=drop_purged(rule_set.rules),
-        history=tuple(history),
+        history=tuple(_strip_changes(purged_rules, sources, rule_set.history)),
         holds=tuple(holds),
         failures=tuple(change for change in failures if change.values),
         rollout_values=drop_purged_values(rule_set.rollout_values),
@@ -116,15 +108,16 @@ def _select_archived_rules(storage: OverrideStorage, sources: AbstractSet[str], 
     return {archived_rule for archived_rule, rule in rules.items() if rule in purged_rules}
 
 
-def _strip_archived_changes(
-    purged_rules: AbstractSet[ArchivedRule], sources: AbstractSet[str], changes: Sequence[ArchivedChange]
-) -> Iterator[ArchivedChange]:
+def _strip_changes[C: Change](
+    purged_rules: AbstractSet[Rule | ArchivedRule], sources: AbstractSet[str], changes: Iterable[C]
+) -> Iterator[C]:
     """Yield the changes without ``purged_rules`` and the blocks of ``sources``. Omit a change that had nothing else."""
     for change in changes:
-        rules = tuple(rule for rule in change.rules if rule not in purged_rules)
-        blocks = tuple(block for block in change.blocks if block.data_source not in sources)
-        if rules or blocks or not change.keys:
-            yield _drop_key_changes(replace(change, rules=rules, blocks=blocks), change, sources)
+        names = ("rules",) if isinstance(change, ArchivedChange) else ("removed", "added")
+        kept: dict[str, Any] = {"blocks": tuple(block for block in change.blocks if block.data_source not in sources)}
+        kept |= {name: tuple(rule for rule in getattr(change, name) if rule not in purged_rules) for name in names}
+        if any(kept.values()) or not change.keys:
+            yield _drop_key_changes(replace(change, **kept), change, sources)
 
 
 def _drop_key_changes[C: Change](stripped: C, original: Change, sources: AbstractSet[str]) -> C:
