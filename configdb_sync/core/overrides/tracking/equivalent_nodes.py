@@ -13,7 +13,7 @@ This module performs no I/O.
 from collections.abc import Collection, Iterable
 
 from configdb_sync.basics.common.interning import intern_value
-from configdb_sync.basics.common.jsonvalues import Json, Serializable, is_json_equal
+from configdb_sync.basics.common.jsonvalues import Json, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.inventory.keys import KeyIndex, get_value
@@ -92,16 +92,7 @@ def _expand_option_keys(keys: Collection[KeyPath]) -> set[KeyPath]:
 
 
 def _digest_node(data: NodeData) -> InputDigest:
-    gaps: Serializable = [
-        [
-            gap.description,
-            gap.position,
-            None if gap.keys is None else sorted(gap.keys),
-            gap.unread_file,
-            gap.data_source,
-        ]
-        for gap in data.gaps
-    ]
+    gaps = [{**vars(gap), "keys": None if gap.keys is None else sorted(gap.keys)} for gap in data.gaps]
     ledger = data.ledger
     stale_values = [sorted(entries) for entries in (ledger.copied, ledger.changed_lists, ledger.plugin_copies)]
     return InputDigest(
