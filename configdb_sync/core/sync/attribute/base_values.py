@@ -198,7 +198,7 @@ def derive_node_values(
             elif origin is Origin.UNKNOWN and winner is Accept.NEITHER:
                 unknown[leaf.path] = leaf.file_value
     if not base_leaves:
-        # Do not copy the mapping: ``_has_nothing_to_merge`` compares it with ``file.values`` by identity.
+        # Do not copy the mapping: ``compute_values_digest`` reuses the file's digest for the same object.
         return NodeValues(source, file.values)
     base_blocks = {key: state.node_value for key, state in overridden.items()}
     values = replace_leaves(file.values, base_leaves, base_blocks)

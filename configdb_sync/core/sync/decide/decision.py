@@ -94,11 +94,6 @@ def decide_document(
     False
     """
     file, file_values = node_values.source.document, node_values.source.file_values
-    if file is not None and _has_nothing_to_merge(file, node_values, outer_levels, overrides):
-        values = node_values.values
-        return Decision(
-            node_values, values, node_values.digest, target=values, file_action=FileAction.NONE, overridden={}
-        )
     effective = merge_levels([*outer_levels, (node_values.values, overrides)])
     # Write the effective data to the file, but preserve values that exist only in the file and would otherwise be lost.
     target = _add_kept_changes(effective, node_values, active_override_keys)
@@ -193,19 +188,6 @@ def _build_marker(overridden: Mapping[str, OverriddenKey], unknown_leaves: Colle
     if not changed and not added:
         return None
     return Marker(tuple(sorted(changed)), tuple(sorted(added)), tuple(sorted(unknown_leaves)))
-
-
-def _has_nothing_to_merge(
-    file: HieraDocument, node_values: NodeValues, outer_levels: Sequence[LevelDocuments], overrides: Document
-) -> bool:
-    """Return whether the file is unaffected by overrides and higher levels. Most documents take this fast path."""
-    return (
-        bool(node_values.values)
-        and node_values.values is file.values
-        and file.marker is None
-        and not overrides
-        and not any(any(level_documents) for level_documents in outer_levels)
-    )
 
 
 def _find_overridden_keys(
