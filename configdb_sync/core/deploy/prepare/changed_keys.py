@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cache, cached_property, partial
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Json, find_changed_paths
+from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths
 from configdb_sync.basics.common.masking import Masker, contains_mask
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
@@ -28,7 +28,7 @@ from configdb_sync.core.overrides.options.service_options import (
     list_options,
 )
 from configdb_sync.core.overrides.render.derived_values import GLOBALS
-from configdb_sync.core.overrides.render.desired_options import list_desired_options
+from configdb_sync.core.overrides.render.desired_options import list_desired_options, look_up
 from configdb_sync.core.overrides.render.node_data import Documents
 from configdb_sync.core.overrides.render.rendering import Rendering, render
 from configdb_sync.core.overrides.report.rule_readers import list_reading_tasks
@@ -275,17 +275,12 @@ def _iter_base_values(
     rendering: Rendering, options: Collection[ServiceOption]
 ) -> Iterator[tuple[ServiceOption, OptionTexts]]:
     """Yield the values that Fuel's data specifies for the options. Values that Hiera merges or expands are omitted."""
-    for option in options:
-        if not is_known_option(option):
-            continue
-        parameters: dict[str, Json] = {}
-        for source in reversed(rendering.data.hierarchy):
-            if isinstance(entry := get_value(rendering.effective, (source, CONFIGURATION_KEY, *option)), dict):
-                parameters |= entry
-        if parameters.get("ensure") == "absent":
+    for option in filter(is_known_option, options):
+        value = look_up(rendering, (CONFIGURATION_KEY, *option, "value"))
+        if look_up(rendering, (CONFIGURATION_KEY, *option, "ensure")) == "absent":
             yield option, ()
-        elif isinstance(parameters.get("value"), str | int | float) and "%{" not in str(parameters["value"]):
-            yield option, format_option_texts(parameters["value"])
+        elif isinstance(value, str | int | float) and "%{" not in str(value):
+            yield option, format_option_texts(value)
 
 
 def _name_changes(rendering: Rendering, key: ChangedKey, masker: Masker) -> list[str]:

@@ -63,15 +63,16 @@ def list_desired_options(rendering: Rendering) -> dict[ServiceOption, DesiredOpt
 
 def _find_desired_texts(rendering: Rendering, path: KeyPath, leaf: Json) -> OptionTexts | None:
     """Return the option values that an overridden parameter requires, or None if it does not determine them."""
-    if not is_json_equal(_look_up(rendering, path), leaf):
+    if not is_json_equal(look_up(rendering, path), leaf):
         return None
-    if _look_up(rendering, (*path[:-1], "ensure")) == "absent":
+    if look_up(rendering, (*path[:-1], "ensure")) == "absent":
         return () if path[-1] == "ensure" else None
     is_known_text = leaf not in (None, {}) and "%{" not in str(leaf)
     return format_option_texts(leaf) if path[-1] == "value" and is_known_text else None
 
 
-def _look_up(rendering: Rendering, key: KeyPath) -> JsonOrAbsent:
+def look_up(rendering: Rendering, key: KeyPath) -> JsonOrAbsent:
+    """Return a key's value in the highest-priority data source that has it, or ``ABSENT``."""
     source = rendering.find_first_source(key)
     return ABSENT if source is None else get_value(rendering.effective[source], key)
 
