@@ -11,7 +11,8 @@ from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonO
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client import edits
-from configdb_sync.core.overrides.options.service_options import is_implied_difference
+from configdb_sync.core.inventory.keys import get_value, iter_leaves
+from configdb_sync.core.overrides.options.service_options import is_ensure_key, is_implied_difference
 
 NodeDocuments = Mapping[str, Document]
 """A node's effective data by data source."""
@@ -157,18 +158,10 @@ def _collect_leaves(nodes: Mapping[str, NodeDocuments]) -> dict[tuple[str, KeyPa
     leaves: dict[tuple[str, KeyPath], dict[str, Json]] = defaultdict(dict)
     for node_id, documents in nodes.items():
         for source, document in documents.items():
-            for path, value in _iter_leaves((), document):
-                leaves[source, path][node_id] = value
+            for path, value in iter_leaves(document):
+                if path and not (is_ensure_key(path) and is_implied_difference(path, [get_value(document, path[:-1])])):
+                    leaves[source, path][node_id] = value
     return leaves
-
-
-def _iter_leaves(path: KeyPath, value: Json) -> Iterator[tuple[KeyPath, Json]]:
-    if isinstance(value, Mapping) and value:
-        for key, child in value.items():
-            if not is_implied_difference((*path, key), [value]):
-                yield from _iter_leaves((*path, key), child)
-    elif path:
-        yield path, value
 
 
 def _get_value(document: Document | None, path: KeyPath) -> JsonOrAbsent:

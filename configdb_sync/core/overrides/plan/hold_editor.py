@@ -350,8 +350,7 @@ def _iter_changed_values(key: KeyPath, old: Rendering, new: Rendering, masker: M
         before, after = (strip_ensure_present(key, node.get_declared_value(source, key)) for node in (old, new))
         leaves: list[tuple[KeyPath, JsonOrAbsent]] = []
         for path in find_changed_paths(before, after, key):
-            value = get_value(after, path[len(key) :])
-            leaves += [(path, value)] if value is ABSENT else iter_leaves(value, path)
+            leaves += iter_leaves(get_value(after, path[len(key) :]), path)
         if leaves:
             masked = masker.with_secrets_in(new.data.values.values()).mask(key, new.get_declared_value(source, key))
             label = sanitize_line(

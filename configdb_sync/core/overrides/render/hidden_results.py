@@ -50,8 +50,7 @@ def _iter_changed_inputs(rendering: Rendering, key: KeyPath) -> Iterator[tuple[K
         value = get_value(rendering.effective, (source, *key))
         # An override of a mapping usually repeats most of Fuel's values, which a plugin may replace on purpose.
         for path in find_changed_paths(base_value, value, key) if isinstance(value, dict) else [key]:
-            new_value = get_value(rendering.effective, (source, *path))
-            yield from [(path, ABSENT)] if new_value is ABSENT else iter_leaves(new_value, path)
+            yield from iter_leaves(get_value(rendering.effective, (source, *path)), path)
 
 
 def _iter_hidden_results(rendering: Rendering, input_key: KeyPath, value: JsonOrAbsent) -> Iterator[HiddenResult]:
