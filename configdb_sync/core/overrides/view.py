@@ -305,13 +305,7 @@ class OverrideView:
 
     def _check_rules_not_lost(self, rule_set: RuleSet) -> RuleSet:
         """Return ``rule_set``. Raises ``DamagedRulesError`` if it is missing although a node has rendered blocks."""
-        if rule_set.revision == 0:
-            for node in self.inventory.stored_nodes:
-                ledger = self.storage.read_ledger(node.levels)
-                if ledger.needs_rules:
-                    # Read again: another master may have just set the first rule.
-                    check_rules_exist(self.storage.read_rules(), ledger)
-                    break
+        self.storage.check_rules_not_lost(rule_set, (node.levels for node in self.inventory.stored_nodes))
         return rule_set
 
     def _compute_node_state(self, rendering: Rendering, rule: Rule) -> dict[str, NodeState]:

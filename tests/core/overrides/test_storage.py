@@ -3,13 +3,15 @@
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
 from configdb_sync.api import Secret
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.core.overrides.model.rule_set import DamagedRulesError
+from configdb_sync.core.overrides.model.rule_set import NO_RULES, DamagedRulesError
 from configdb_sync.core.overrides.model.secrets import mask_bookkeeping
+from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.infrastructure.http.transport import HttpRequest, HttpResponse, InProcessTransport
 from tests.support.cloud import Cloud
 
@@ -39,6 +41,17 @@ def test_damaged_rules_document_raises_an_error_and_leaves_overrides_in_place(cl
         with pytest.raises(DamagedRulesError):
             cloud.env.overrides.list()
         assert cloud.read(1)["workers"] == cloud.read_effective(1)["workers"] == 4
+
+
+@sqlite_only
+def test_lookup_does_not_mistake_a_concurrent_first_rule_for_lost_rules(cloud: Cloud) -> None:
+    cloud.env.overrides.set("workers", 4, node=1)
+    read_rules, earlier_rules = OverrideStorage.read_rules, [NO_RULES]
+    with mock.patch.object(
+        OverrideStorage, "read_rules", lambda storage: earlier_rules.pop() if earlier_rules else read_rules(storage)
+    ):
+        lookup = cloud.env.lookup("workers", node=1)
+    assert (lookup.display_value, earlier_rules) == (4, [])
 
 
 @sqlite_only

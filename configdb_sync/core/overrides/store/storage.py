@@ -178,16 +178,23 @@ class OverrideStorage:
         return rule_set
 
     def read_rules_for_levels(self, level_paths: Iterable[LevelPath]) -> RuleSet:
-        """Return the rules. Raises ``DamagedRulesError`` if the rules document is unreadable or has been lost.
+        """Return the rules. Raises ``DamagedRulesError`` if the rules document is unreadable or has been lost."""
+        return self.check_rules_not_lost(self.read_rules(), level_paths)
+
+    def check_rules_not_lost(self, rule_set: RuleSet, level_paths: Iterable[LevelPath]) -> RuleSet:
+        """Return ``rule_set``, or the first rules if they are newer. Raises ``DamagedRulesError`` if they are lost.
 
         A missing document normally means that no rule has been set yet. To detect a loss, this method checks the nodes
         at ``level_paths``. If one of them has overrides that were rendered from rules, the document must once have
         existed.
         """
-        rule_set = self.read_rules()
         if rule_set.revision == 0:
-            for levels in level_paths:
-                check_rules_exist(rule_set, self.read_ledger(levels))
+            for ledger in map(self.read_ledger, level_paths):
+                if ledger.needs_rules:
+                    # Read again: another master may have just set the first rule.
+                    rule_set = self.read_rules()
+                    check_rules_exist(rule_set, ledger)
+                    break
         return rule_set
 
     def load_masker(
