@@ -202,3 +202,11 @@ def test_rollout_of_only_some_tasks_is_repeated_with_all(fuel):
     assert (open_batch.batch.node_ids, open_batch.id) == (["3"], None)
     assert fuel.deploy().deployed_ids == ("2", "3")
     assert fuel.list_remaining() == []
+
+
+@pytest.mark.parametrize("situation", ["0.1.5/raw-partial-block", "0.1.5/raw-above-nodes", "0.1.5/rule-drops-keys"])
+def test_converted_mapping_is_not_reported_as_reverted(fuel):
+    for _ in range(2):
+        assert "reverted" not in fuel.cloud.cli("override", "list").out
+        assert "removed or expired" not in fuel.cloud.cli("deploy", "--dry-run").out
+        fuel.cloud.sync()

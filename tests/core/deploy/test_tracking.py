@@ -257,3 +257,19 @@ def test_key_that_fuel_cannot_have_deployed_keeps_waiting(entry: KeyDeployment) 
 def test_batch_does_not_count_for_a_key_that_was_synced_after_its_start(since: int | None) -> None:
     keys = (replace(WAITING, since=since),)
     assert transitions.apply_batch(keys, 5, [ChangedKey(KEY, KEY, "1")], ()) == keys
+
+
+@pytest.mark.parametrize("state", list(DeploymentState))
+@pytest.mark.parametrize("former_digest", [NO_OVERRIDE, "block", "earlier"])
+@pytest.mark.parametrize("was_read", [False, True])
+def test_split_mapping_stays_only_while_another_version_may_be_in_use(state, former_digest, was_read):
+    read_digests = frozenset({"block"} if was_read else ())
+    old = KeyDeployment(("nova",), "block", state=state, former_digest=former_digest, read_digests=read_digests)
+    observed = (KeyObservation(("nova",), NO_OVERRIDE, True, is_split=True), KeyObservation(("nova", "port"), "leaf"))
+    keys = {entry.key: entry for entry in transitions.add_sync((old,), NodeObservation("1", observed), None, 5)}
+    if state.is_outstanding and former_digest == "earlier":
+        assert keys["nova",].used_digests >= {"earlier"}
+    else:
+        (leaf,) = keys.values()
+        assert (leaf.key, leaf.state, leaf.is_unverified) == (("nova", "port"), state, old.is_unverified)
+        assert leaf.used_digests == {"leaf" if digest else digest for digest in old.used_digests}

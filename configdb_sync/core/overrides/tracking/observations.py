@@ -11,7 +11,7 @@ from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent, hash_value, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import get_value, is_overlapping, is_prefix
+from configdb_sync.core.inventory.keys import get_value, is_overlapping
 from configdb_sync.core.overrides.model.ledger import compute_digest
 from configdb_sync.core.overrides.options.node_services import is_service_missing
 from configdb_sync.core.overrides.options.service_options import ServiceOption, list_options, strip_ensure_present
@@ -19,8 +19,8 @@ from configdb_sync.core.overrides.render.node_data import Documents, NodeData
 from configdb_sync.core.overrides.render.rendering import Rendering
 from configdb_sync.core.overrides.tracking.equivalent_nodes import digest_inputs
 from configdb_sync.core.overrides.tracking.pending import (
-    find_pending_sources,
     forecast_expiries,
+    is_split,
     is_unread,
     list_pending_keys,
     locate_pending_keys,
@@ -180,7 +180,7 @@ def observe_keys(
                 options=list_options(rendering.effective, key),
                 former_options=list_options(before, key),
                 fuel_digest=fuel_digest,
-                is_split=is_written and not changed_sources and _is_split(rendering, key),
+                is_split=is_written and not changed_sources and is_split(rendering, key),
                 is_unread=is_unread(rendering, key),
             )
         )
@@ -196,12 +196,6 @@ def select_restored_keys(
     """
     written_keys = (entry for entry in keys if entry.changed_sources and entry.digest not in {NO_OVERRIDE, NOT_WRITTEN})
     return tuple(entry for entry in written_keys if tracked_digests.get(entry.key) == entry.digest)
-
-
-def _is_split(rendering: Rendering, key: KeyPath) -> bool:
-    if key in rendering.digests or all(entry.key != key for entry in rendering.data.synced_digests):
-        return False
-    return any(is_prefix(key, leaf) for leaf in rendering.digests) and not find_pending_sources(rendering, key)
 
 
 def _digest_fuel_value(rendering: Rendering, key: KeyPath) -> str | None:

@@ -12,7 +12,7 @@ from dataclasses import replace
 from configdb_sync.basics.common.interning import intern_value
 from configdb_sync.basics.common.jsonvalues import find_changed_paths, is_json_equal
 from configdb_sync.basics.hiera.keys import KeyPath
-from configdb_sync.core.inventory.keys import get_value, overlaps_any
+from configdb_sync.core.inventory.keys import get_value, is_prefix, overlaps_any
 from configdb_sync.core.overrides.model.ledger import KeyDigest, compute_digest
 from configdb_sync.core.overrides.model.rule_set import NO_RULES, RuleSet
 from configdb_sync.core.overrides.render.node_data import Documents, NodeData
@@ -122,6 +122,13 @@ def _digest_key(documents: Documents, key: KeyPath, source: str) -> KeyDigest:
     return KeyDigest(key, source, compute_digest(get_value(documents, (source, *key))))
 
 
+def is_split(rendering: Rendering, key: KeyPath) -> bool:
+    """Return whether a mapping's override was replaced by overrides of its leaves, which change no file."""
+    if key in rendering.digests or all(entry.key != key for entry in rendering.data.synced_digests):
+        return False
+    return any(is_prefix(key, leaf) for leaf in rendering.digests) and not find_pending_sources(rendering, key)
+
+
 def is_unread(rendering: Rendering, key: KeyPath) -> bool:
     """Return whether a key is overridden only in files that the node's Hiera does not read."""
     return key in rendering.targets and rendering.data.explain_unread(rendering.targets[key]) is not None
@@ -144,6 +151,9 @@ def compute_key_states(rendering: Rendering, deployments: Collection[KeyDeployme
     A removed override is in the pending state while the files still contain its value. After that, it is in the synced
     state until the node is deployed.
     """
+    deployments = [
+        entry for entry in deployments if entry.has_other_version_in_use or not is_split(rendering, entry.key)
+    ]
     undeployed = {entry.key: _SYNCED_STATES[entry.state] for entry in deployments if entry.state.is_outstanding}
     # If Fuel had already wiped an override when it was removed, no file shows that the services still use its value.
     unsynced_removals = (entry for entry in deployments if entry.data_sources and entry.key not in rendering.targets)

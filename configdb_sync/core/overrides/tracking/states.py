@@ -133,6 +133,11 @@ class KeyDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
         return (self.read_digests if self.state.is_outstanding else frozenset()) | {self.deployed_digest}
 
     @property
+    def has_other_version_in_use(self) -> bool:
+        """Whether the services may still use an override of this key that differs from the one in the files."""
+        return not self.used_digests <= {NO_OVERRIDE, self.digest}
+
+    @property
     def is_unverified(self) -> bool:
         """Whether Fuel's tasks may have read a change that no rollout has checked on the node."""
         is_change = self.digest not in {self.deployed_digest, NOT_WRITTEN} and not self.repeats_fuel

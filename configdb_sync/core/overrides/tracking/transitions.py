@@ -122,14 +122,22 @@ def add_sync(keys: NodeKeys, observation: NodeObservation, stage: Stage | None, 
 
 
 def _follow_split_keys(keys: NodeKeys, observation: NodeObservation) -> tuple[NodeKeys, NodeObservation]:
-    """Replace each deployed mapping that has been split with its leaves, which therefore need no deployment."""
+    """Replace each mapping that has been split with its leaves, which take over its state.
+
+    A mapping stays if an earlier version of it may be in use, because that version may have had other leaves.
+    """
     split_keys = {new.key for new in observation.keys if new.is_split}
-    mappings = {old.key: old for old in keys if old.key in split_keys and not old.state.is_outstanding}
+    mappings = {old.key: old for old in keys if old.key in split_keys and not old.has_other_version_in_use}
     entries = {old.key: old for old in keys if old.key not in mappings}
     leaves = tuple(new for new in observation.keys if new.key not in mappings)
     for old, new in product(mappings.values(), leaves):
         if is_prefix(old.key, new.key):
-            entries.setdefault(new.key, replace(old, key=new.key, digest=new.digest, options=new.options))
+            renamed = {NO_OVERRIDE: NO_OVERRIDE, old.digest: new.digest}
+            leaf = replace(old, key=new.key, digest=new.digest, options=new.options)
+            if old.state.is_outstanding:
+                read_digests = frozenset(renamed[digest] for digest in old.read_digests)
+                leaf = replace(leaf, former_digest=renamed[old.former_digest], read_digests=read_digests)
+            entries.setdefault(new.key, leaf)
     return tuple(entries.values()), observation._replace(keys=leaves)
 
 
