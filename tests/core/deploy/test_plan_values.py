@@ -216,6 +216,13 @@ def build_plan(*batches: tuple[str, bool], **fields: Any) -> RolloutPlan:
     return replace(plan, values=dict.fromkeys(plan.keys, (value,)), **fields)
 
 
+def test_readers_are_listed_only_for_the_nodes_of_a_change() -> None:
+    plan = build_plan(("12", False))
+    plan = replace(plan, values={"2": plan.values["2"]})
+    plan.batches[0].keys["1"] = (ChangedKey(("debug",), ("debug",), "digest", readers=("keystone",)),)
+    assert read_section(plan) == "~ debug: false -> true (node 2) may be read by logging"
+
+
 def test_long_value_is_shown_with_all_of_its_differences(computes: MemoryCloud) -> None:
     filters = ",".join(f"Filter{number}" for number in range(30))
     computes.override("workers", filters, "1")

@@ -98,9 +98,11 @@ def _describe_changes(plan: RolloutPlan) -> Iterator[str]:
     for leaf, node_ids in changes:
         leaves[leaf.cause][leaf.key].append((leaf, node_ids))
     max_length = max(_MIN_VALUE_LENGTH, _SHARED_VALUE_LENGTH // max(len(changes), 1))
+    # A node on which a parent mapping has changed too is listed under that mapping.
+    listed = {(leaf.cause, node_id) for leaf, node_ids in changes for node_id in node_ids}
     keys: dict[KeyPath, dict[str, ChangedKey]] = defaultdict(dict)
     for node_id, node_keys in plan.keys.items():
-        for key in node_keys:
+        for key in (key for key in node_keys if (key.key, node_id) in listed):
             keys[key.key][node_id] = key
     task_ids = {node_id for batch in plan.batches if not batch.is_direct for node_id in batch.keys}
     node_count = len(plan.keys)
