@@ -47,7 +47,7 @@ def get_skip_reason() -> str | None:
 class Browser(Chrome):
     """A browser that does not let a test read the wrong page."""
 
-    def get(self, url: str) -> None:
+    def get(self, url: str, *, may_fail: bool = False) -> None:
         """Load a page, and fail unless it arrives. ChromeDriver reports only some network errors, and no HTTP error."""
         self.execute_script("window.isPreviousPage = true")
         super().get(url)
@@ -58,7 +58,7 @@ class Browser(Chrome):
             "const status = performance.getEntriesByType('navigation')[0]?.responseStatus;"
             "return (location.protocol === 'chrome-error:' || status >= 500) && `${status} ${document.body.innerText}`"
         )
-        assert not error, f"cannot load {url}: {error}"
+        assert may_fail or not error, f"cannot load {url}: {error}"
 
 
 @contextlib.contextmanager

@@ -70,7 +70,7 @@ def test_session_over_tls(chrome: Chrome, tmp_path: Path) -> None:
     with run_in_background(arguments, build_environ(tmp_path / "state")) as process:
         (url,) = re.findall(r"https://127\.0\.0\.1:\d+", process.stdout.readline())[:1]
         # Like an operator with the master's self-signed certificate, accept the browser's warning.
-        chrome.get(url)
+        chrome.get(url, may_fail=True)
         chrome.find_element(By.ID, "details-button").click()
         follow(chrome, chrome.find_element(By.ID, "proceed-link"))
         submit(chrome, token=(tmp_path / "state/tenants.token").read_text().strip())
@@ -167,7 +167,7 @@ def test_pages_answer_while_configdb_never_does(chrome: Chrome, cli: CommandLine
                 ("/environments/5", "1 unknown"),
                 ("/environments/5/nodes/1", ""),
             ):
-                chrome.get(f"http://127.0.0.1:{admin.port}/status{path}")
+                chrome.get(f"http://127.0.0.1:{admin.port}/status{path}", may_fail="/nodes/" in path)
                 assert "ConfigDB is unavailable" in read_text(chrome)
                 assert text in read_text(chrome)
             listener.close()
