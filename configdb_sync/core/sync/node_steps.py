@@ -112,7 +112,8 @@ def _plan_documents(node: OpenNode) -> NodeWork:
     decisions = _decide_documents(node, documents, rendering)
     # With `--accept-node`, the disputed values become rules at the end of the sync, which ends their warnings.
     if rendering is not None and rendering.disputes and node.options.accept is Accept.NODE:
-        plan.warnings += tuple(iter_acceptance_warnings(node, rendering))
+        with node.optional_steps.guard(Step.WARNINGS):
+            plan.warnings += tuple(iter_acceptance_warnings(node, rendering))
     elif rendering is not None and node.supports_writes:
         with node.optional_steps.guard(Step.WARNINGS):
             plan.warnings += tuple(find_override_warnings(node, rendering, decisions))
