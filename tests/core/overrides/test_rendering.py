@@ -11,7 +11,7 @@ from configdb_sync.core.overrides.model.ledger import Ledger
 from configdb_sync.core.overrides.model.rules import Rule
 from configdb_sync.core.overrides.render.node_data import NodeData
 from configdb_sync.core.overrides.report.effects import compute_state
-from configdb_sync.core.overrides.tracking.pending import digest_files
+from configdb_sync.core.overrides.tracking.pending import digest_files, find_pending_sources
 from configdb_sync.core.overrides.tracking.states import State
 from configdb_sync.errors import ConflictError
 from tests.core.overrides.builders import (
@@ -20,6 +20,7 @@ from tests.core.overrides.builders import (
     LATER,
     NODE,
     NODE_1,
+    NOW,
     build_data,
     build_raw_rule,
     build_rule,
@@ -172,6 +173,16 @@ def test_roles_may_disagree_in_different_data_sources() -> None:
     ]
     overrides = render_rules(DATA_IN_TWO_SOURCES, rules).overrides
     assert {source: blocks["nova"]["port"] for source, blocks in overrides.items()} == {"globals": 2, "astute": 3}
+
+
+def test_each_expired_rule_on_a_key_is_pending_in_its_own_data_source() -> None:
+    rules = [
+        build_rule("nova.port", 2, CONTROLLER, data_source="globals"),
+        build_rule("nova.port", 3, CINDER, data_source="astute"),
+    ]
+    data = replace(DATA_IN_TWO_SOURCES, rendered=render_rules(DATA_IN_TWO_SOURCES, rules).overrides)
+    rendering = render_rules(data, [replace(rule, expires_at=NOW) for rule in rules])
+    assert find_pending_sources(rendering, ("nova", "port")) == ["astute", "globals"]
 
 
 def test_stored_rule_that_removes_a_top_level_key_is_blocked() -> None:

@@ -7,7 +7,7 @@ This module performs no I/O.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -139,9 +139,12 @@ class Rendering:
         return parts
 
     @cached_property
-    def expired_targets(self) -> Mapping[KeyPath, Sequence[str]]:
+    def expired_targets(self) -> Mapping[KeyPath, Collection[str]]:
         """The data sources in which ConfigDB serves an expired rule's value until the next sync, by key."""
-        return {rule.key: sources for rule in self.expired if (sources := self.find_leftovers(rule, self.stored))}
+        targets: dict[KeyPath, set[str]] = defaultdict(set)
+        for rule in self.expired:
+            targets[rule.key].update(self.find_leftovers(rule, self.stored))
+        return {key: sources for key, sources in targets.items() if sources}
 
     def find_leftovers(self, rule: Rule, documents: Documents) -> list[str]:
         """Return the data sources of ``documents`` that have an expired rule's value instead of the effective one."""
