@@ -104,6 +104,13 @@ class History:
                 self.check_hiera()
             self.random.choice(deployed_nodes).change_a_file()
 
+    def finish_installations(self) -> None:
+        """Run ``globals`` where a deployment has found the file gone. Until then, such a node counts as reinstalled."""
+        skipped_ids = {plan.node for plan in self.cloud.env.plan().nodes if plan.is_skipped}
+        for node in self.nodes:
+            if str(node.id) in skipped_ids:
+                node.write_level("globals")
+
     def check_hiera(self) -> None:
         """Look up the overridden keys on every node, both from a class that has its own files and from another one."""
         if not self.rules:
@@ -117,7 +124,9 @@ class History:
                     continue
                 state, (top_key, *path) = states[key][str(node.id)], key.split(".")
                 found = {kind: get_value(block, tuple(path)) for name, kind, block in rows if name == top_key}
-                if not (state.is_problem or state.may_be_shadowed):
+                if state.state == "missing":
+                    assert not (node.datadir / "globals.yaml").exists(), (node.id, key)
+                elif not (state.is_problem or state.may_be_shadowed):
                     assert found == dict.fromkeys(found, value), (node.id, key, caller, state)
                     assert state.state == "synced", (node.id, key)
 
@@ -145,6 +154,7 @@ def test_generated_cloud(
         for step in history.random.choices(common_steps * 2 + rare_steps, k=STEP_COUNT):
             step()
 
+        history.finish_installations()
         history.run("override", "clear", "--yes")
         history.run("sync", codes=(ExitCode.UNSAFE,))
         for node in history.nodes:
