@@ -469,36 +469,24 @@ def process_nodes[T](
         with deadline.time_step("node"), block_cache.activate():
             return process_node(snapshot)
 
+    snapshots = iter(nodes.read(node_ids))
     with ThreadPoolExecutor(thread_count, thread_name_prefix="node") as pool:
-        for snapshot in _read_until_deadline(nodes, node_ids, deadline):
-            if isinstance(snapshot, (OutOfTimeError, BusyError)):
-                yield "", snapshot
+        for _ in node_ids:
+            try:
+                deadline.check("node")
+            except (OutOfTimeError, BusyError) as error:
+                yield "", error
                 break
+            snapshot = next(snapshots)
             node_id = (snapshot.node or "") if isinstance(snapshot, NodeError) else snapshot.node_id
             node_ids_by_future[pool.submit(process_timed, snapshot)] = node_id
-            should_stop = False
             if len(node_ids_by_future) > thread_count:
-                for finished_id, outcome in _pop_finished_nodes(node_ids_by_future):
-                    should_stop = should_stop or isinstance(outcome, ConfigDBSyncError)
-                    yield finished_id, outcome
-            if should_stop:
-                break
+                finished = list(_pop_finished_nodes(node_ids_by_future))
+                yield from finished
+                if any(isinstance(outcome, ConfigDBSyncError) for _, outcome in finished):
+                    break
         while node_ids_by_future:
             yield from _pop_finished_nodes(node_ids_by_future)
-
-
-def _read_until_deadline(
-    nodes: Nodes, node_ids: Sequence[str], deadline: Deadline
-) -> Iterator[NodeSnapshot | NodeError | OutOfTimeError | BusyError]:
-    """Yield each node's snapshot. If time runs out or the lock is lost, yield the error and stop."""
-    snapshots = iter(nodes.read(node_ids))
-    for _ in node_ids:
-        try:
-            deadline.check("node")
-        except (OutOfTimeError, BusyError) as error:
-            yield error
-            return
-        yield next(snapshots)
 
 
 def _pop_finished_nodes[T](node_ids_by_future: dict[Future[T], str]) -> Iterator[tuple[str, T | ConfigDBSyncError]]:
