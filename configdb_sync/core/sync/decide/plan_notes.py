@@ -1,11 +1,10 @@
 """Add notes about a document to the sync plan, and report values that require the operator's decision."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.optional_steps import Step
-from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.hiera.documents import HieraDocument
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.keys import get_value
@@ -15,6 +14,7 @@ from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocu
 from configdb_sync.core.sync.attribute.manual_edits import (
     build_unrestored_error,
     describe_lost_symbols,
+    format_masked_keys,
     is_changed_externally,
 )
 from configdb_sync.core.sync.decide.decision import Decision
@@ -23,8 +23,6 @@ from configdb_sync.core.sync.plan import NodePlan
 from configdb_sync.core.sync.read.node import OpenNode
 from configdb_sync.errors import UnknownOriginError
 from configdb_sync.fuel.nodes.node_files import NodeFile, format_copy_path
-
-_MAX_KEYS_LENGTH = 200
 
 
 def add_notes_and_problems(node: OpenNode, decision: Decision, get_masker: Callable[[], Masker]) -> None:
@@ -37,7 +35,7 @@ def add_notes_and_problems(node: OpenNode, decision: Decision, get_masker: Calla
             plan.notes += tuple(_describe_rebuilt_file(decision, broken_file, get_masker()))
     if decision.undecided_leaves:
         masker = get_masker()
-        keys = [masker.mask_path(path) for path in decision.undecided_leaves]
+        keys = format_masked_keys(decision.undecided_leaves, masker)
         old_values = {path: get_value(node_values.values, path) for path in decision.undecided_leaves}
         has_secret = any(masker.mask(path, value) != value for path, value in old_values.items())
         plan.problems += (
@@ -76,13 +74,13 @@ def _iter_document_notes(decision: Decision, node: OpenNode, get_masker: Callabl
     """Yield the plan's notes for a document: changes of uncertain or external origin, and the parser's warnings."""
     source, node_values = decision.source, decision.node_values
     if node_values.taken_over_leaves:
-        keys = format_names(format_key(get_masker().mask_path(path)) for path in node_values.taken_over_leaves)
+        keys = format_masked_keys(node_values.taken_over_leaves, get_masker())
         yield (
             f"{source.path}: Fuel now sets the same values as the overrides of {keys}, so these values apply even"
             " without an override"
         )
     if uncertain_leaves := [path for path in node_values.unknown_leaves if path not in decision.undecided_leaves]:
-        keys = format_names(format_key(get_masker().mask_path(path)) for path in uncertain_leaves)
+        keys = format_masked_keys(uncertain_leaves, get_masker())
         yield (
             f"{source.path}: cannot tell whether Fuel now sets {keys} to the same values as the overrides; if you"
             " remove the overrides, you will have to choose whether to revert these keys in the file"
@@ -102,10 +100,9 @@ def list_parser_notes(path: str, document: HieraDocument) -> list[str]:
 
 
 def _build_unknown_origin_error(
-    source: SourceDocument, masked_keys: Sequence[KeyPath], node_id: str, environment_id: int, *, has_secret: bool
+    source: SourceDocument, keys_text: str, node_id: str, environment_id: int, *, has_secret: bool
 ) -> UnknownOriginError:
     """Return the error for values that were left in a file after their override was removed."""
-    keys_text = sanitize_line(format_names(map(format_key, masked_keys)), _MAX_KEYS_LENGTH)
     command = f"configdb-sync sync --env {environment_id}"
     alternative = f"revert it with `{command} --accept-configdb`"
     if has_secret:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document
-from configdb_sync.basics.common.wording import sanitize_line
+from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.sync.attribute.base_values import NodeValues, SourceDocument, compute_values_digest
 from configdb_sync.core.sync.attribute.documents import fetch_outdated_values
@@ -21,7 +21,6 @@ from configdb_sync.errors import UnsafeError, WithheldUploadError
 from configdb_sync.infrastructure.store.approvals import UnsafeChange
 
 _MAX_KEY_LENGTH = 200
-_MAX_LISTED_KEYS = 5
 
 
 def find_excessive_loss(before: Document, after: Document, max_share: float) -> tuple[str, ...]:
@@ -155,9 +154,7 @@ def _withhold_shrunken_upload(
 
 def _build_unsafe_error(change: UnsafeChange, *, is_upload_only: bool = False) -> UnsafeError:
     """Return the error for a change that is withheld as unsafe. With ``is_upload_only``, the file is still written."""
-    keys_text = ", ".join(sanitize_line(key, _MAX_KEY_LENGTH) for key in change.removed_keys[:_MAX_LISTED_KEYS])
-    if len(change.removed_keys) > _MAX_LISTED_KEYS:
-        keys_text += ", ..."
+    keys_text = format_names(sanitize_line(key, _MAX_KEY_LENGTH) for key in change.removed_keys)
     error_class = WithheldUploadError if is_upload_only else UnsafeError
     return error_class(
         f"withheld a change that {change.reason} ({keys_text})",

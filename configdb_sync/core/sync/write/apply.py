@@ -17,6 +17,7 @@ from configdb_sync.basics.common import failpoints
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, dumps, is_json_equal
 from configdb_sync.basics.common.optional_steps import Step
 from configdb_sync.basics.common.stages import Stage
+from configdb_sync.basics.common.wording import format_names
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
 from configdb_sync.configdb.client.model import DocumentAddress, Etags
@@ -58,8 +59,6 @@ from configdb_sync.errors import (
 )
 from configdb_sync.fuel.nodes.node_files import NodeFile, format_copy_path
 from configdb_sync.infrastructure.store.records import EMPTY_RECORD, Record
-
-_MAX_LISTED_KEYS = 3
 
 
 @dataclass(frozen=True)
@@ -478,5 +477,4 @@ def check_effective_data(
 def _format_differing_keys(expected: Document, actual: Document) -> str:
     differing_keys = [key for key in {**expected, **actual} if key not in expected or key not in actual]
     differing_keys += [key for key in expected if key in actual and dumps(expected[key]) != dumps(actual[key])]
-    examples = ", ".join(map(repr, differing_keys[:_MAX_LISTED_KEYS]))
-    return f"{len(differing_keys)} keys differ ({examples}{', ...' if len(differing_keys) > _MAX_LISTED_KEYS else ''})"
+    return f"{len(differing_keys)} keys differ ({format_names(map(repr, differing_keys))})"
