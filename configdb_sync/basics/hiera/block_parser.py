@@ -7,8 +7,8 @@ its JSON text and its digest. It also holds *type marks*, which record the Ruby 
 
 import hashlib
 import json
-import threading
 from collections.abc import Hashable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice
 from operator import itemgetter
@@ -44,31 +44,30 @@ MAX_JSON_BYTES = 1 << 26
 
 
 class BlockCache[T]:
-    """A thread-safe LRU cache. Each value has a cost, such as its size, and ``max_cost`` limits the total."""
+    """An LRU cache. Each value has a cost, such as its size, and ``max_cost`` limits the total.
+
+    The cache is not thread-safe. ``HieraReader`` holds its lock whenever it uses one.
+    """
 
     def __init__(self, max_cost: int) -> None:
         self._cache: LRUCache[Hashable, tuple[T, int]] = LRUCache(max_cost, getsizeof=itemgetter(1))
-        self._lock = threading.Lock()
 
     def get(self, key: Hashable) -> T | None:
         """Return the cached value, or None."""
-        with self._lock:
-            value, _cost = self._cache.get(key, (None, 0))
-            return value
+        value, _cost = self._cache.get(key, (None, 0))
+        return value
 
     def put(self, key: Hashable, value: T, cost: int) -> None:
         """Cache ``value``, unless its cost alone exceeds the limit."""
-        with self._lock:
-            if cost <= self._cache.maxsize:
-                self._cache[key] = value, cost
+        if cost <= self._cache.maxsize:
+            self._cache[key] = value, cost
 
     def grow(self, max_cost: int) -> None:
         """Raise the limit to ``max_cost`` if it is lower, keeping the cached values."""
-        with self._lock:
-            if max_cost > self._cache.maxsize:
-                # An LRUCache cannot be resized. popitem() preserves the eviction order.
-                old_cache, self._cache = self._cache, LRUCache(max_cost, getsizeof=itemgetter(1))
-                self._cache.update(old_cache.popitem() for _ in range(len(old_cache)))
+        if max_cost > self._cache.maxsize:
+            # An LRUCache cannot be resized. popitem() preserves the eviction order.
+            old_cache, self._cache = self._cache, LRUCache(max_cost, getsizeof=itemgetter(1))
+            self._cache.update(old_cache.popitem() for _ in range(len(old_cache)))
 
 
 class ChunkCache[T]:
@@ -192,12 +191,10 @@ class BlockParser:
                 whole may still be valid. The caller must then parse the entire file instead.
         """
         if len(text) >= _MIN_SPLIT_CHARS:
-            try:
+            with suppress(_CannotSplitError, UnreadableDocumentError):
                 return Block(
                     tuple(child.to_key_entry() for child in self._parse_key_by_children(text, _MAX_SPLIT_DEPTH))
                 )
-            except _CannotSplitError, UnreadableDocumentError:
-                pass
         return self.parse_unsplit(text, anchors)
 
     def parse_unsplit(self, text: str, anchors: Mapping[str, Anchor] | None = None) -> Block:
@@ -261,10 +258,8 @@ class BlockParser:
     def _parse_children(self, text: str, max_depth: int) -> tuple[_SerializedChild, ...]:
         """Parse a chunk into entries or items. Raises ``_CannotSplitError`` if it needs the surrounding text."""
         if len(text) >= _MIN_SPLIT_CHARS:
-            try:
+            with suppress(_CannotSplitError, UnreadableDocumentError):
                 return self._parse_key_by_children(text, max_depth)
-            except _CannotSplitError, UnreadableDocumentError:
-                pass
         parsed = parse_yaml(text, self.scalar_cache)
         if parsed.has_ruby_types or parsed.has_duplicates or parsed.is_empty or parsed.anchors:
             raise _CannotSplitError

@@ -152,7 +152,7 @@ _REST_OF_LINE = re.compile(r"[ \t]*(?:#[^\r\n]*)?(?=[\r\n]|\Z)")
 
 
 class FileTextParser:
-    """Locates the top-level keys in files, and caches the result for each chunk. Thread-safe."""
+    """Locates the top-level keys in files, and caches the result for each chunk. Not thread-safe."""
 
     def __init__(self, scalar_cache: ScalarCache, splitter: DocumentSplitter, cache_size: int) -> None:
         self._splitter = splitter

@@ -9,7 +9,6 @@ string or flow collection. The chunk then fails to parse, and the caller must fa
 import re
 import threading
 from dataclasses import dataclass
-from functools import lru_cache
 from itertools import pairwise
 
 from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS
@@ -152,14 +151,12 @@ def _measure_indent(text: str, start: int) -> int:
     return match.end() - start if match else 0
 
 
-@lru_cache(maxsize=64)
 def _compile_top_level_boundary(column: int) -> re.Pattern[str]:
     if not column:
         return re.compile(f"\n(?=[^ ])(?:{_KEY}|{_UNSUPPORTED_LINE_START})")
     return re.compile(f"\n(?:{' ' * column}{_KEY}|{_UNSUPPORTED_LINE_START})")
 
 
-@lru_cache(maxsize=256)
 def _compile_boundary(column: int, *, is_mapping: bool) -> re.Pattern[str]:
     return re.compile(f"\n{' ' * column}(?:{_KEY if is_mapping else _ITEM}|(?P<unsupported>\\?))")
 
