@@ -1,7 +1,6 @@
 """Errors for unreadable documents. They give the position and the reason, but no text from the file."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from configdb_sync.basics.common.secret_patterns import is_secret_name
 from configdb_sync.basics.common.yaml_input import Position
@@ -10,24 +9,15 @@ from configdb_sync.errors import DocumentError
 _MAX_PATH_LENGTH = 200
 
 
-@dataclass(eq=False)
 class UnreadableDocumentError(DocumentError):
-    """A document cannot be parsed. ``line`` and ``column`` start at 1, or are None if the problem has no position."""
-
-    line: int | None = None
-    column: int | None = None
-    reason: str = ""
+    """A document cannot be parsed. If the problem has a position, the message starts with its line and column."""
 
 
 def build_document_error(
     reason: str, position: Position | None = None, hint: str | None = None
 ) -> UnreadableDocumentError:
     """Build an error for a problem at ``position``. ``reason`` must not include file content, even a tag or key."""
-    if position is None:
-        return UnreadableDocumentError(reason, hint=hint, reason=reason)
-    return UnreadableDocumentError(
-        f"{position}: {reason}", hint=hint, line=position.line, column=position.column, reason=reason
-    )
+    return UnreadableDocumentError(reason if position is None else f"{position}: {reason}", hint=hint)
 
 
 def format_error_path(path: Iterable[object]) -> str:

@@ -11,7 +11,6 @@ def test_error_with_node_and_file_added_keeps_its_position() -> None:
     assert isinstance(error, DocumentError)
     error_with_context = error.with_context(node="7", file="globals.yaml")
     assert str(error_with_context).startswith("node 7, file globals.yaml: line 2, column 4: ")
-    assert (error_with_context.line, error_with_context.column) == (2, 4)
 
 
 def test_keys_in_error_messages_are_truncated_and_escaped() -> None:

@@ -1,11 +1,13 @@
 """Known YAML incompatibilities between Ruby and Python. We follow Ruby in each."""
 
 import json
+import re
 from typing import Any
 
 import pytest
 
 from configdb_sync.basics.common.jsonvalues import dumps, is_json_equal
+from configdb_sync.basics.common.yaml_input import Position
 from configdb_sync.basics.hiera.documents import HieraReader
 from configdb_sync.basics.hiera.errors import UnreadableDocumentError
 from configdb_sync.basics.hiera.writer import render_new_file, rewrite_document
@@ -21,6 +23,13 @@ def read_expecting_error(text: str | bytes) -> UnreadableDocumentError:
     with pytest.raises(UnreadableDocumentError) as excinfo:
         HieraReader().read(text.encode() if isinstance(text, str) else text)
     return excinfo.value
+
+
+def get_position(error: UnreadableDocumentError) -> Position:
+    """Return the position that an error's message shows to the user."""
+    match = re.match(r"line (\d+), column (\d+): ", error.message)
+    assert match is not None, error.message
+    return Position(int(match[1]), int(match[2]))
 
 
 def round_trips_through_ruby(ruby: RubyOracle, values: dict[str, Any]) -> bool:
@@ -73,7 +82,7 @@ def test_symbol_tags_are_accepted_and_other_tags_rejected() -> None:
         ("tag:yaml.org,2002:python/tuple", "[1]"),
     ):
         error = read_expecting_error(f"a: 1\nc: 2\nd: !<{tag}> {value}\n")
-        assert (error.line, error.column) == (3, 4)
+        assert get_position(error) == Position(3, 4)
         assert tag not in str(error)
 
 
@@ -136,14 +145,14 @@ def test_unusual_strings_round_trip(ruby: RubyOracle) -> None:
 
 def test_keys_that_collide_in_json_are_rejected() -> None:
     error = read_expecting_error('a: 1\nvlans: {1: a, "1": b}\n')
-    assert error.line == 2
+    assert get_position(error).line == 2
     assert "line 2" in error.message
     assert "1" in error.message
     error = read_expecting_error('a: 1\nvlans:\n  1: a\n\n  "1": b\n')
-    assert error.line == 5
+    assert get_position(error).line == 5
     assert "line 3" in error.message
-    assert read_expecting_error("1: a\n'1': b\n").line == 2
-    assert read_expecting_error(":a: 1\n':a': 2\n").line == 2
+    assert get_position(read_expecting_error("1: a\n'1': b\n")).line == 2
+    assert get_position(read_expecting_error(":a: 1\n':a': 2\n")).line == 2
 
 
 @pytest.mark.parametrize(
@@ -159,8 +168,8 @@ def test_a_collision_through_a_merge_gets_the_same_explanation(text: str) -> Non
 @pytest.mark.parametrize("key", ["true", "~", "1.5", "? [1, 2]\n ", "? {a: 1}\n ", "on"])
 def test_keys_that_json_cannot_represent_are_rejected(key: str) -> None:
     error = read_expecting_error(f"a: 1\nb:\n  c: 2\n  {key}: x\n")
-    assert error.line == 4
-    assert error.column == (5 if key.startswith("?") else 3)
+    assert get_position(error).line == 4
+    assert get_position(error).column == (5 if key.startswith("?") else 3)
 
 
 def test_integer_keys_keep_their_type(ruby: RubyOracle) -> None:
@@ -198,7 +207,7 @@ def test_later_documents_are_ignored_and_kept(rest: str, line: int | None) -> No
 def test_binary_scalar_must_be_text() -> None:
     assert read_values("a: !binary 4pi6") == {"a": "\u263a"}
     for text in ("/w==", "AA==", "a", "\u263a"):
-        assert read_expecting_error(f"a: !binary {text}").line == 1
+        assert get_position(read_expecting_error(f"a: !binary {text}")).line == 1
 
 
 @pytest.mark.parametrize(
@@ -206,7 +215,7 @@ def test_binary_scalar_must_be_text() -> None:
 )
 def test_non_mapping_document_is_rejected(text: str, kind: str) -> None:
     assert kind in read_expecting_error("# c\n" + text).message
-    assert read_expecting_error("# c\n" + text).line == 2
+    assert get_position(read_expecting_error("# c\n" + text)).line == 2
 
 
 @pytest.mark.parametrize("path", ["../astute.yaml", "fuel/cluster/16/astute.yaml", "/etc/astute.yaml", "astute.yaml"])
@@ -218,9 +227,9 @@ def test_symlink_copied_as_text_gets_a_hint(path: str) -> None:
 
 def test_nan_and_infinity_are_rejected() -> None:
     error = read_expecting_error("a:\n  b:\n    - 1\n    - ratio: .nan\n")
-    assert error.line == 4
-    assert error.column == 14
-    assert read_expecting_error("a: -.inf\n").line == 1
+    assert get_position(error).line == 4
+    assert get_position(error).column == 14
+    assert get_position(read_expecting_error("a: -.inf\n")).line == 1
 
 
 def test_tabs_and_any_newline_are_accepted_but_only_utf8(ruby: RubyOracle) -> None:
@@ -232,10 +241,10 @@ def test_tabs_and_any_newline_are_accepted_but_only_utf8(ruby: RubyOracle) -> No
     assert rewrite_document(document, {**document.values, "a": {"x": 1}}).raw == b"a:\r\n  x: 1\r\nb:\r\n  c: x\r\n"
     assert read_values("a: 1\rb: 2\r") == {"a": 1, "b": 2}
     error = read_expecting_error("a: 1\nb: ü\n".encode("latin-1"))
-    assert error.line == 2
-    assert error.column == 4
+    assert get_position(error).line == 2
+    assert get_position(error).column == 4
     assert "error" in ruby.read(["b: ü\n".encode("latin-1")])[0]
-    assert read_expecting_error("a: 1\n".encode("utf-16")).line == 1
+    assert get_position(read_expecting_error("a: 1\n".encode("utf-16"))).line == 1
 
 
 def test_errors_do_not_reveal_values() -> None:
@@ -259,11 +268,11 @@ def test_errors_do_not_reveal_values() -> None:
 
 def test_nul_is_rejected() -> None:
     error = read_expecting_error('a: 1\nb:\n  - "x\\0y"\n')
-    assert error.line == 3
+    assert get_position(error).line == 3
     assert "NUL" in error.message
-    assert error.column == 5
-    assert read_expecting_error("a: x\0y\n").line == 1
-    assert read_expecting_error('"a\\0": 1\n').line == 1
+    assert get_position(error).column == 5
+    assert get_position(read_expecting_error("a: x\0y\n")).line == 1
+    assert get_position(read_expecting_error('"a\\0": 1\n')).line == 1
     with pytest.raises(DocumentError, match="NUL"):
         render_new_file({"a": ["x\0"]})
 
@@ -307,7 +316,7 @@ def test_integers_are_supported_up_to_the_digit_limit(ruby: RubyOracle) -> None:
     largest = int("9" * 4300)
     assert read_values(f"a: {largest}\n") == {"a": largest}
     assert round_trips_through_ruby(ruby, {"a": largest, "b": -largest})
-    assert read_expecting_error("a: " + "9" * 4301).line == 1
+    assert get_position(read_expecting_error("a: " + "9" * 4301)).line == 1
     with pytest.raises(DocumentError, match="digits"):
         render_new_file({"a": 10**4300})
 
