@@ -211,12 +211,7 @@ def _rank_by_specificity(source: DataSource) -> tuple[int, int]:
 def _is_family_member(path: str, family_directories: frozenset[str]) -> bool:
     directory, _, file_name = path.rpartition("/")
     # Hidden files are left by editors and copy tools, so they are reported as undeclared.
-    return (
-        directory in family_directories
-        and file_name.endswith(SUFFIX)
-        and file_name != SUFFIX
-        and not file_name.startswith(".")
-    )
+    return directory in family_directories and file_name.endswith(SUFFIX) and not file_name.startswith(".")
 
 
 def _find_member_name_problem(name: str, declared_names: frozenset[str]) -> str | None:
@@ -228,14 +223,11 @@ def _find_member_name_problem(name: str, declared_names: frozenset[str]) -> str 
 
 def _sort_by_declaration(sources: Sequence[DataSource], paths_by_name: Mapping[str, str]) -> list[str]:
     """Return the data source names in declaration order, expanding each wildcard to its sorted matches."""
-    members_by_directory: dict[str, list[str]] = {}
-    declared_names = {source.name for source in sources if not source.is_family}
-    for name in sorted(paths_by_name.keys() - declared_names):
-        members_by_directory.setdefault(name.rpartition("/")[0], []).append(name)
+    member_names = sorted(paths_by_name.keys() - {source.name for source in sources if not source.is_family})
     ordered_names: list[str] = []
     for source in sources:
         if source.is_family:
-            ordered_names += members_by_directory.pop(source.directory, [])
+            ordered_names += (name for name in member_names if name.rpartition("/")[0] == source.directory)
         elif source.name in paths_by_name:
             ordered_names.append(source.name)
     return ordered_names

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from configdb_sync.basics.common.jsonvalues import dumps
 from configdb_sync.basics.hiera.builder import Value
 from configdb_sync.basics.hiera.scalars import RubyScalar, resolve
 
@@ -73,7 +74,7 @@ def dump_flow(value: Value) -> str:
         # In flow style, the nodes' libyaml rejects an unquoted colon. The tag makes Ruby resolve the text as if plain.
         is_symbol = value.kind == "symbol"
         return f"!ruby/symbol {_quote(value.text[1:])}" if is_symbol else f"!!timestamp {_quote(value.text)}"
-    return dump_scalar(value)
+    return dump_leaf(value)
 
 
 def dump_leaf(value: Value, quote: str = '"') -> str:
@@ -84,15 +85,15 @@ def dump_leaf(value: Value, quote: str = '"') -> str:
     >>> print(dump_leaf("ovs", ""), dump_leaf("1.2", ""), dump_leaf("1.2", "'"))
     ovs "1.2" '1.2'
     """
-    if isinstance(value, dict):
-        return "{}"
-    if isinstance(value, list):
-        return "[]"
-    if quote == "'" and isinstance(value, str) and value.isprintable():
-        return "'" + value.replace("'", "''") + "'"
-    if not quote and isinstance(value, str) and _is_safe_without_quotes(value):
-        return value
-    return dump_scalar(value)
+    if isinstance(value, str):
+        if quote == "'" and value.isprintable():
+            return "'" + value.replace("'", "''") + "'"
+        return value if not quote and _is_safe_without_quotes(value) else _quote(value)
+    if isinstance(value, RubyScalar):
+        return _dump_ruby_scalar(value)
+    if isinstance(value, float):
+        return _dump_float(value)
+    return dumps(value)  # YAML spells null, booleans, integers and empty collections as JSON does.
 
 
 def dump_literal(value: Value, column: int) -> list[str] | None:
@@ -104,21 +105,6 @@ def dump_literal(value: Value, column: int) -> list[str] | None:
     if not content or content != content.strip() or not content.replace("\n", "").isprintable():
         return None
     return ["|-" if content == value else "|", *(line and " " * column + line for line in content.split("\n"))]
-
-
-def dump_scalar(value: Value) -> str:
-    """Return a scalar's YAML text."""
-    if isinstance(value, str):
-        return _quote(value)
-    if isinstance(value, RubyScalar):
-        return _dump_ruby_scalar(value)
-    if value is None:
-        return "null"
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    if isinstance(value, float):
-        return _dump_float(value)
-    return str(value)
 
 
 def _iter_key_value_lines(key: str | RubyScalar, value: Value, style: YamlStyle) -> Iterator[str]:

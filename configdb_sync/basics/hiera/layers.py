@@ -77,8 +77,7 @@ class PuppetCaller:
     @property
     def variables(self) -> dict[str, str]:
         """The caller as Hiera variables."""
-        variables = {"calling_class": self.calling_class, "calling_module": self.calling_module}
-        return {name: value for name, value in variables.items() if value is not None}
+        return {name: value for name, value in vars(self).items() if value is not None}
 
 
 NO_CALLER = PuppetCaller()
@@ -233,7 +232,7 @@ class LayerBuilder:
         ``astute.yaml``.
         """
         layout = detect_layout(files)
-        facts = extract_facts(layout, {path: files[path] for path in layout.base_files if path in files})
+        facts = extract_facts(layout, files)
         node_map = map_data_sources_to_files(
             list_data_sources(layout, facts.scope, self.data_sources), facts.scope, files
         )

@@ -382,11 +382,11 @@ def _get_nested_value(key: LookupKey, value: Json) -> JsonOrAbsent:
 
 
 def _merge_values(root_key: str, named_values: Sequence[tuple[str, Json]], merge: MergeStrategy) -> Json:
-    """Merge the ``(layer name, value)`` pairs of the key ``root_key``, which are ordered highest priority first."""
+    """Merge the ``(layer name, value)`` pairs of the key ``root_key``, which are ordered highest priority first.
+
+    A first match has only one pair.
+    """
     merged_name, first_value = named_values[0]
-    if merge is MergeStrategy.FIRST:
-        return first_value
-    merge_function = _MERGE_FUNCTIONS[merge]
     merged_value = _merge_unique(first_value, []) if merge is MergeStrategy.UNIQUE else first_value
     for other_name, other_value in named_values[1:]:
         for layer_name, value in ((merged_name, merged_value), (other_name, other_value)):
@@ -394,14 +394,14 @@ def _merge_values(root_key: str, named_values: Sequence[tuple[str, Json]], merge
                 raise HieraLookupError(f"{root_key!r} in {layer_name} is not a mapping, which a hash merge requires")
             if merge is MergeStrategy.UNIQUE and isinstance(value, dict | None):
                 raise HieraLookupError(f"a unique merge requires {root_key!r} in {layer_name} to be a list or scalar")
-        merged_value, merged_name = merge_function(merged_value, other_value), other_name
+        merged_value, merged_name = _MERGE_FUNCTIONS[merge](merged_value, other_value), other_name
     return merged_value
 
 
 def _flatten(value: Json) -> list[Json]:
     if not isinstance(value, list):
         return [value]
-    return [inner for item in value for inner in (_flatten(item) if isinstance(item, list) else [item])]
+    return [inner for item in value for inner in _flatten(item)]
 
 
 def _concatenate_unique(*lists: list[Json]) -> list[Json]:

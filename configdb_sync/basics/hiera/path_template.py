@@ -73,10 +73,8 @@ def _format_fact_for_path(name: str, facts: Mapping[str, Json]) -> str:
     value = _look_up_fact(name, facts)
     if value is None:
         raise ValueError(f"the node has no fact {name!r}")
-    if isinstance(value, bool):
-        value = "true" if value else "false"
-    elif isinstance(value, int):
-        value = str(value)
+    if isinstance(value, int):
+        value = str(value).lower()  # This also covers true and false.
     if not isinstance(value, str):
         raise ValueError(f"the fact {name!r} is not a string or integer")
     if not value or value in {".", ".."} or "/" in value or "\\" in value or has_control_characters(value):

@@ -155,11 +155,10 @@ def _check_integer_length(text: str) -> str:
 def _parse_integer(text: str, base_name: str) -> int:
     digits = _check_integer_length(text.replace(",", "").replace("_", ""))
     try:
-        return check_integer(int(digits, {"two": 2, "eight": 8, "ten": 10, "sixteen": 16}[base_name]))
-    except ScalarError:
-        raise
+        value = int(digits, {"two": 2, "eight": 8, "ten": 10, "sixteen": 16}[base_name])
     except ValueError as error:
         raise ScalarError("is a number without digits, which Ruby cannot read") from error
+    return check_integer(value)
 
 
 def _check_float_length(text: str) -> str:

@@ -20,6 +20,7 @@ A string is converted only if it is in the canonical form for the type: ``:x`` b
 
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from configdb_sync.basics.common.jsonvalues import Json, dumps_canonical
@@ -147,12 +148,10 @@ def _restore_scalar_type(text: str, kind: str) -> str | RubyScalar:
     if kind == "integer" and _INTEGER.fullmatch(text):
         return RubyScalar("integer", text)
     if kind in {"date", "time"}:
-        try:
+        with suppress(ScalarError):
             scalar = resolve(text)
-        except ScalarError:
-            return text
-        if isinstance(scalar, RubyScalar) and (scalar.kind, scalar.text) == (kind, text):
-            return scalar
+            if isinstance(scalar, RubyScalar) and (scalar.kind, scalar.text) == (kind, text):
+                return scalar
     return text
 
 
