@@ -104,17 +104,11 @@ def read_text_file(
 
 def write_file_atomically(path: Path, text: str, mode: int = 0o600) -> None:
     """Write a file atomically, by default readable only by its owner. Raises ``OSError``."""
-    descriptor, temporary_name = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
-    temporary_path = Path(temporary_name)
-    try:
-        with os.fdopen(descriptor, "w", encoding="utf-8", errors="backslashreplace") as file:
-            os.fchmod(descriptor, mode)
-            file.write(text)
-        temporary_path.replace(path)
-    except OSError:
-        with contextlib.suppress(OSError):
-            temporary_path.unlink(missing_ok=True)
-        raise
+    with tempfile.NamedTemporaryFile(prefix=f".{path.name}.", dir=path.parent, delete_on_close=False) as file:
+        os.fchmod(file.fileno(), mode)
+        file.write(text.encode("utf-8", "backslashreplace"))
+        file.close()  # A full disk may be reported only now.
+        Path(file.name).replace(path)
 
 
 @contextlib.contextmanager

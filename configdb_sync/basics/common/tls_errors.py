@@ -61,13 +61,11 @@ def explain(error: BaseException, ca_setting: str) -> tuple[str, str]:
 
 def _iter_causes(error: BaseException) -> Iterator[BaseException]:
     """Yield an error and its causes, including those that requests and urllib3 wrap."""
-    current = error
-    yield current
-    for _ in range(_MAX_CAUSE_DEPTH):
-        cause = getattr(current, "reason", None) or (current.args[0] if current.args else None)
+    for _ in range(_MAX_CAUSE_DEPTH + 1):
+        yield error
+        cause = getattr(error, "reason", None) or (error.args[0] if error.args else None)
         if not isinstance(cause, BaseException):
-            cause = current.__cause__ or current.__context__
+            cause = error.__cause__ or error.__context__
         if cause is None:
             return
-        current = cause
-        yield current
+        error = cause

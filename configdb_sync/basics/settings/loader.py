@@ -364,13 +364,7 @@ def _load_file(configured_path: Path | None) -> tuple[tuple[SettingsLayer, ...],
         return (), {}
     file_settings = _read_settings_file(path)
     services = _parse_services(path, file_settings.pop("services", None))
-    login = file_settings.pop("login", None)
-    login = {} if login is None else login
-    if not isinstance(login, dict) or not all(name in LOGIN_OPTIONS for name in login):
-        raise SettingsError(
-            f"the settings file {path} has an invalid 'login' section",
-            hint=f"use a mapping with any of the keys {', '.join(sorted(LOGIN_OPTIONS))}",
-        )
+    login = _parse_section(path, "login", file_settings.pop("login", None), LOGIN_OPTIONS)
     login_variables = {
         f"OS_{name.upper()}": parsers.parse_setting(
             f"the settings file {path}", f"login.{name}", value, parsers.get_login_parser(name)
@@ -381,13 +375,18 @@ def _load_file(configured_path: Path | None) -> tuple[tuple[SettingsLayer, ...],
     return (SettingsLayer(str(path), file_settings, login_variables),), services
 
 
-def _parse_services(path: Path, section: Any) -> Mapping[str, Mapping[str, Any]]:
+def _parse_section(path: Path, name: str, section: Any, valid_keys: Collection[str]) -> dict[str, Any]:
     section = {} if section is None else section
-    if not isinstance(section, dict) or not all(name in SERVICES for name in section):
+    if not isinstance(section, dict) or not all(key in valid_keys for key in section):
         raise SettingsError(
-            f"the settings file {path} has an invalid 'services' section",
-            hint=f"use a mapping with any of the keys {', '.join(SERVICES)}",
+            f"the settings file {path} has an invalid {name!r} section",
+            hint=f"use a mapping with any of the keys {', '.join(sorted(valid_keys))}",
         )
+    return section
+
+
+def _parse_services(path: Path, value: Any) -> Mapping[str, Mapping[str, Any]]:
+    section = _parse_section(path, "services", value, SERVICES)
     options_by_service: dict[str, Any] = {name: {} if options is None else options for name, options in section.items()}
     for name, options in options_by_service.items():
         if not isinstance(options, dict) or not all(map(_is_scalar, options.values())):

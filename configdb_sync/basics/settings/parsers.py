@@ -226,16 +226,13 @@ def create_choices_parser(choices: tuple[str, ...]) -> Callable[[Any], tuple[str
     """Return a parser for a list of names from ``choices``. The input ``none`` produces an empty list."""
 
     def parse(value: Any) -> tuple[str, ...]:
-        hint = f"use one or more of {', '.join(map(repr, choices))}, or 'none' by itself"
-        try:
+        with suppress(ValueError):
             names = parse_name_list(value)
-        except ValueError:
-            raise ValueError(hint) from None
-        if names == ("none",):
-            return ()
-        if not names or not set(names) <= set(choices):
-            raise ValueError(hint)
-        return names
+            if names == ("none",):
+                return ()
+            if names and set(names) <= set(choices):
+                return names
+        raise ValueError(f"use one or more of {', '.join(map(repr, choices))}, or 'none' by itself")
 
     return parse
 
