@@ -188,10 +188,8 @@ def add_options_to_suggestions(text: str) -> str:
 
 
 def _get_option_value(context: click.Context, flag: str) -> str | None:
-    """Return an option's value in the running command, or None if the option is unset or has several values."""
+    """Return an option's value in the running command, or None if the option is unset."""
     value = next((context.params.get(param.name or "") for param in context.command.params if flag in param.opts), None)
-    if isinstance(value, (list, tuple)):
-        value = value[0] if len(value) == 1 else None
     return None if value is None else str(value)
 
 
@@ -289,13 +287,14 @@ class CommandGroup(click.Group):
         return super().resolve_command(ctx, args)
 
 
-class _EditCommand(DocumentedCommand):
+class StrictCommand(DocumentedCommand):
     """A command that rejects repeated single-value options.
 
     By default, click would silently ignore the first key in ``--key a --key b``.
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Parse a command line. Raises ``click.UsageError`` if a single-value option is repeated."""
         _, _, given_parameters = self.make_parser(ctx).parse_args(list(args))
         for option, count in Counter(given_parameters).items():
             if count > 1 and _must_be_unique(option) and not ctx.resilient_parsing:
@@ -322,7 +321,7 @@ class EditGroup(CommandGroup):
     changed.
     """
 
-    command_class = _EditCommand
+    command_class = StrictCommand
 
 
 class LazyGroup(CommandGroup):

@@ -16,10 +16,9 @@ from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.workspace import Workspace
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.wording import format_count, sanitize_line
-from configdb_sync.basics.settings.loader import MAX_ENVIRONMENT_ID
 from configdb_sync.cli.formats import output_option, show_json
-from configdb_sync.cli.help import CommandGroup
-from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, target_option, with_session
+from configdb_sync.cli.help import CommandGroup, StrictCommand
+from configdb_sync.cli.options import CONNECTION_SETTINGS, DurationRange, env_option, target_option, with_session
 from configdb_sync.cli.output import show_error, show_message
 from configdb_sync.cli.tables import Table, TableOutput, table_options
 from configdb_sync.core.overrides.model.expiry import format_time
@@ -113,20 +112,6 @@ def _with_tenants[F: Callable[..., Any]](function: F, *, needs_state: bool = Tru
     return wrapper  # type: ignore[return-value]
 
 
-def _get_single_value(_context: click.Context, _option: click.Parameter, values: tuple[Any, ...]) -> Any:
-    """Return an option's value, and reject conflicting values. By default, Click silently uses the last value."""
-    if len(set(values)) > 1:
-        raise click.BadParameter("this command takes only one value")
-    return values[0] if values else None
-
-
-def _env_option[F: Callable[..., Any]](help_text: str) -> Callable[[F], F]:
-    id_type = click.IntRange(0, MAX_ENVIRONMENT_ID)
-    return target_option(
-        "--env", "environment", type=id_type, multiple=True, callback=_get_single_value, metavar="N", help=help_text
-    )
-
-
 def _data_sources_option[F: Callable[..., Any]](help_text: str) -> Callable[[F], F]:
     return target_option("--data-source", "-r", "data_sources", multiple=True, metavar="NAME", help=help_text)
 
@@ -164,18 +149,11 @@ def list_tenants(tenants: Tenants, *, recoverable: bool, output: TableOutput) ->
     output.show(TenantList(tenants.list(recoverable=recoverable)), empty_message=empty_message)
 
 
-@tenant_group.command("show", example="configdb-sync tenant show acme --env 1")
+@tenant_group.command("show", cls=StrictCommand, example="configdb-sync tenant show acme --env 1")
 @_with_tenants
 @_tenant_argument
-@_env_option("Show only this environment of the tenant.")
-@target_option(
-    "--data-source",
-    "-r",
-    multiple=True,
-    callback=_get_single_value,
-    metavar="NAME",
-    help="Show only this data source.",
-)
+@env_option("Show only this environment of the tenant.", min_id=0)
+@target_option("--data-source", "-r", metavar="NAME", help="Show only this data source.")
 @output_option(TenantDetails | TenantEnvironmentDetails | TenantDataSource)
 def show_tenant(
     tenants: Tenants, *, tenant: str, environment: int | None, data_source: str | None, output_format: str
@@ -277,11 +255,13 @@ def recover_tenant(tenants: Tenants, *, tenant: str) -> None:
     _show_environments(environments, "will be kept")
 
 
-@tenant_group.command("move", example="configdb-sync tenant move acme umbrella --env 1 -r globals -r astute")
+@tenant_group.command(
+    "move", cls=StrictCommand, example="configdb-sync tenant move acme umbrella --env 1 -r globals -r astute"
+)
 @_with_tenants
 @_tenant_argument
 @click.argument("destination")
-@_env_option("Move only this environment.")
+@env_option("Move only this environment.", min_id=0)
 @_data_sources_option("Move only this data source; may be repeated.")
 @click.option("--dry-run", is_flag=True, help="Only show what would be moved.")
 def move(tenants: Tenants, *, tenant: str, destination: str, dry_run: bool, **selection: Any) -> None:
@@ -297,10 +277,10 @@ def move(tenants: Tenants, *, tenant: str, destination: str, dry_run: bool, **se
     _show_transfer(transfer, dry_run=dry_run)
 
 
-@tenant_group.command("adopt", example="configdb-sync tenant adopt acme --env 1")
+@tenant_group.command("adopt", cls=StrictCommand, example="configdb-sync tenant adopt acme --env 1")
 @_with_tenants
 @_tenant_argument
-@_env_option("The environment's ID.  [default: the env setting, or the only environment]")
+@env_option("The environment's ID.  [default: the env setting, or the only environment]", min_id=0)
 @_data_sources_option("Adopt only this data source; may be repeated.")
 def adopt(tenants: Tenants, *, tenant: str, environment: int | None, data_sources: tuple[str, ...]) -> None:
     """Give a tenant the data sources that have no owner.
