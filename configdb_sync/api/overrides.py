@@ -266,10 +266,7 @@ class Overrides:
             interpolate=interpolate,
             replace_damaged=force,
         )
-
-        def change(editor: OverrideEditor) -> ApplyResult:
-            return apply_overrides_file(editor, overrides_file, options)
-
+        change = partial(apply_overrides_file, file=overrides_file, options=options)
         return change_overrides(self.session, self.environment_id, self.source, change, dry_run=dry_run)
 
     def list(

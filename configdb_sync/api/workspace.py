@@ -62,19 +62,15 @@ class Workspace:
             name: os.fspath(value) if isinstance(value, os.PathLike) else value
             for name, value in {"state": state, **settings}.items()
         }
-        self._session = open_session(explicit_settings, settings_file, author=author, clock=clock)
+        self.session = open_session(explicit_settings, settings_file, author=author, clock=clock)
+        """The workspace's settings and clients. Each environment has a session of its own."""
 
     @classmethod
     def from_session(cls, session: Session) -> Self:
         """Return a workspace that uses an existing session."""
         workspace = cls.__new__(cls)
-        workspace._session = session  # noqa: SLF001  # an alternative constructor
+        workspace.session = session
         return workspace
-
-    @property
-    def session(self) -> Session:
-        """The workspace's settings and clients. Each environment has a session of its own."""
-        return self._session
 
     @property
     def history(self) -> History:

@@ -47,7 +47,7 @@ def doctor(session: Session, *, environment: int | None, output_format: str, **s
     environment_id = environment or session.settings.env
     if environment_id is not None:
         session = session.for_environment(environment_id)
-    has_explicit_timeout = session.settings.origins["mco_timeout"] == "--mco-timeout"
+    has_explicit_timeout = session.settings.is_from_flag("mco_timeout")
     timeout = session.settings.mco_timeout if has_explicit_timeout else DISCOVERY_TIMEOUT_SECONDS
     settings = list_settings(session.settings)
     results = run_checks(session, environment_id, discovery_timeout=timeout, services=SERVICE_DEFINITIONS, **selection)

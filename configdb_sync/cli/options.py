@@ -179,15 +179,10 @@ def with_session[F: Callable[..., Any]](*setting_names: str, needs_state: bool =
                 session.require_state(uses_configdb="configdb" in setting_names)
             return function(session, *args, **kwargs)
 
+        options: list[Any] = [option.add_to for option in SETTING_OPTIONS.values() if option.name in setting_names]
         help_text = "Settings file (mode 0600).  [default: /etc/configdb-sync/settings.yaml]"
-        settings_option: Any = _grouped_option(
-            GENERAL_HEADING, "--settings", "settings_file", metavar="FILE", help=help_text
-        )
-        decorated: Any = settings_option(wrapper)
-        for option in reversed([*SETTING_OPTIONS.values()]):
-            if option.name in setting_names:
-                decorated = option.add_to(decorated)
-        return decorated  # type: ignore[no-any-return]
+        options.append(_grouped_option(GENERAL_HEADING, "--settings", "settings_file", metavar="FILE", help=help_text))
+        return combine_options(*options)(wrapper)  # type: ignore[no-any-return]
 
     return decorate
 

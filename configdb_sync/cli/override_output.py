@@ -210,9 +210,7 @@ def _format_predecessors(rules: Sequence[Rule], successors: Mapping[Rule, Rule],
 
 def _format_group_states(statuses: Sequence[OverrideStatus], *, syncing: bool) -> Iterator[str]:
     """Yield the states of a group of rules as if they were one rule on all of their nodes."""
-    states: dict[str, NodeState] = {}
-    for status in statuses:
-        states.update(status.nodes)
+    states = {node_id: state for status in statuses for node_id, state in status.nodes.items()}
     is_pending_everywhere = {state.state for state in states.values()} == {State.PENDING}
     if syncing and is_pending_everywhere:
         return

@@ -4,7 +4,7 @@ import contextlib
 import os
 import sys
 from contextlib import AbstractContextManager
-from typing import Any, Self
+from typing import Self
 
 lazy from rich import console, progress
 
@@ -70,7 +70,7 @@ class BarProgress:
             console=console.Console(stderr=True),
             transient=True,
         )
-        self._task: Any = None
+        self._task = self._bar.add_task("", visible=False)
         self._failed_count = 0
 
     def __enter__(self) -> Self:
@@ -82,19 +82,14 @@ class BarProgress:
 
     def on_start(self, node_count: int) -> None:
         """Show an empty bar with a total of ``node_count`` nodes."""
-        if self._task is not None:
-            self._bar.remove_task(self._task)
-        self._task = self._bar.add_task("nodes", total=node_count)
+        self._bar.reset(self._task, description="nodes", total=node_count, visible=True)
 
     def on_node_done(self, node_id: str, problem_count: int, *, has_changes: bool) -> None:
         """Advance the bar."""
         self._failed_count += bool(problem_count)
-        if self._task is not None:
-            suffix = f" ({self._failed_count} with problems)" if self._failed_count else ""
-            self._bar.update(self._task, advance=1, description=f"nodes{suffix}")
+        suffix = f" ({self._failed_count} with problems)" if self._failed_count else ""
+        self._bar.update(self._task, advance=1, description=f"nodes{suffix}")
 
     def show(self, description: str, done_count: int, total_count: int) -> None:
         """Set the bar's description and counts directly, for operations other than a sync."""
-        if self._task is None:
-            self._task = self._bar.add_task(description)
-        self._bar.update(self._task, description=description, completed=done_count, total=total_count)
+        self._bar.update(self._task, description=description, completed=done_count, total=total_count, visible=True)

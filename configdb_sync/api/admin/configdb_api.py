@@ -67,8 +67,7 @@ def enable_api(definitions: Mapping[str, ServiceDefinition], listen: str | None 
     earlier_urls = list_api_urls(session.settings, session.master)
     updates = enable_preset(CONFIGDB_API, definitions, listen, lambda session: _check_catalog(session, earlier_urls))
     session, setup = open_service_session(), ApiSetup(_update_page(updates))
-    running_names = [update.name for update in updates if update.is_enabled and update.error is None]
-    servers = [name for name in ("configdb", "tenants") if name in running_names]
+    servers = [update.name for update in updates if update.is_enabled and update.error is None]
     setup = replace(setup, firewall_command=find_firewall_command(session.settings, *servers))
     options = session.settings.services["tenants"]
     if "tenants" in servers and (admin_url := get_endpoint_url(session.master, options, "admin")):

@@ -152,9 +152,8 @@ def _load_services(definitions: Mapping[str, ServiceDefinition]) -> list[Service
         section_options, drop_in = definition.parse_options(section), None
         if interval := section_options.get("interval"):
             drop_in = units.render_timer_drop_in(parse_duration(interval, "interval").total_seconds())
-        options = {setting: getattr(session.settings, setting) for setting in definition.setting_names} | {
-            **section_options
-        }
+        options = {setting: getattr(session.settings, setting) for setting in definition.setting_names}
+        options |= section_options
         check_startup = partial(_check_startup, session, definition, section_options)
         services.append(Service(name, is_enabled, options, drop_in, session.settings, session.state, check_startup))
     return services

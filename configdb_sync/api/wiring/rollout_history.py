@@ -152,17 +152,13 @@ def _list_named_nodes(rule_set: RuleSet) -> set[str]:
 
 def _find_erased_nodes(run: Run, node_ids: Collection[str]) -> set[str]:
     """Return the nodes on which Fuel's ``globals`` task has not run since they were installed."""
-    erased_ids = set()
-    for snapshot in run.nodes.read(sorted(node_ids)):
-        if isinstance(snapshot, SkippedNode):
-            is_erased = snapshot.is_undeployed
-        elif isinstance(snapshot, NodeSnapshot):
-            is_erased = not snapshot.has_globals
-        else:
-            continue
-        if is_erased:
-            erased_ids.add(snapshot.node_id)
-    return erased_ids
+    snapshots = (snapshot for snapshot in run.nodes.read(sorted(node_ids)) if isinstance(snapshot, NodeSnapshot))
+    return {
+        snapshot.node_id
+        for snapshot in snapshots
+        # A skipped node has no files to show, for example because it is offline.
+        if (snapshot.is_undeployed if isinstance(snapshot, SkippedNode) else not snapshot.has_globals)
+    }
 
 
 def announce_unverified_changes(

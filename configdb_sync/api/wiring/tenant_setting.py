@@ -17,23 +17,19 @@ def reject_other_tenant(session: Session, environment_id: int) -> None:
     No error is raised if the tenant was set in an environment variable, the settings file or the Fuel UI. Those places
     provide a default for all commands, so a mismatch does not mean that the user asked for the wrong tenant.
     """
-    if _is_explicit(session.settings):
+    if session.settings.is_from_flag("tenant"):
         _check_owner(session, environment_id)
 
 
 def warn_about_other_tenant(session: Session, environment_id: int) -> None:
     """Log a warning if the ``tenant`` setting differs from the environment's owner, regardless of where it was set."""
     # The plugin's form in the Fuel UI always supplies a value, so the default value does not indicate a choice.
-    if session.settings.tenant == Settings.tenant and not _is_explicit(session.settings):
+    if session.settings.tenant == Settings.tenant and not session.settings.is_from_flag("tenant"):
         return
     try:
         _check_owner(session, environment_id)
     except ConfigDBSyncError as error:
         _LOG.warning("%s", error)
-
-
-def _is_explicit(settings: Settings) -> bool:
-    return settings.origins.get("tenant") == "--tenant"
 
 
 def _check_owner(session: Session, environment_id: int) -> None:
