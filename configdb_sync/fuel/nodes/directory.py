@@ -37,8 +37,8 @@ _LAYOUT_HINT = "expected node-<id>/etc/hiera/astute.yaml, with at least the keys
 class DirectoryNodes:
     """A ``Nodes`` implementation for the directory trees below ``root``.
 
-    ``env`` is the environment ID. ``writable`` lists the paths that may be written; an invalid entry raises
-    ``SettingsError``. ``clock`` returns the Unix time.
+    ``env`` is the environment ID. ``writable`` is the validated setting that lists the paths that may be written.
+    ``clock`` returns the Unix time.
     """
 
     def __init__(

@@ -6,10 +6,8 @@ This module only compares path strings, so callers must resolve symlinks first.
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from configdb_sync.basics.settings.loader import DEFAULT_WRITABLE
 from configdb_sync.basics.settings.parsers import ENV_PLACEHOLDER, ROLE_PLACEHOLDER
-from configdb_sync.basics.settings.parsers import parse_writable_paths as checked_places
-from configdb_sync.errors import NodeFileError, SettingsError
+from configdb_sync.errors import NodeFileError
 from configdb_sync.fuel.nodes.node_files import escape_name, is_printable_name
 
 ASTUTE_LINK = "/etc/astute.yaml"
@@ -67,17 +65,11 @@ class WritablePaths:
         )
 
 
-def parse_writable_setting(setting: Sequence[str] = DEFAULT_WRITABLE, env: int | None = None) -> WritablePaths:
-    """Parse the ``writable`` setting.
+def parse_writable_setting(setting: Sequence[str], env: int | None) -> WritablePaths:
+    """Parse the ``writable`` setting, which the settings loader has validated and normalized.
 
     ``env`` replaces the environment ID placeholder. If ``env`` is None, entries with that placeholder are omitted.
-
-    Raises ``SettingsError`` for an invalid entry.
     """
-    try:
-        setting = checked_places(list(setting))
-    except ValueError as error:
-        raise SettingsError("the 'writable' setting is invalid", hint=str(error)) from None
     paths = [
         path.replace(ENV_PLACEHOLDER, str(env)) for path in setting if env is not None or ENV_PLACEHOLDER not in path
     ]

@@ -180,16 +180,10 @@ def test_only_writable_paths_are_written(tmp_path: Path) -> None:
     with pytest.raises(NodeFileError, match="which is not an allowed location"):
         DirectoryNodes(tmp_path, env=None).write("46", "astute.yaml", NEW_CONTENT, files["astute.yaml"])
     assert snapshot_tree(tmp_path) == before
-    DirectoryNodes(tmp_path, env=16, writable=["/etc/shadow/"]).write(
+    DirectoryNodes(tmp_path, env=16, writable=["/etc/shadow"]).write(
         "46", "shadow.yaml", NEW_CONTENT, files["shadow.yaml"]
     )
     assert (node_dir / "etc/shadow").read_bytes() == NEW_CONTENT
-
-
-@pytest.mark.parametrize("path", ["etc/hiera", "", "/etc/../root", "./x"])
-def test_writable_path_must_be_absolute(tmp_path: Path, path: str) -> None:
-    with pytest.raises(SettingsError, match="'writable' setting is invalid"):
-        DirectoryNodes(tmp_path, env=16, writable=[path])
 
 
 @pytest.mark.parametrize(

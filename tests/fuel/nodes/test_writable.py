@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from configdb_sync.basics.settings.loader import DEFAULT_WRITABLE
+from configdb_sync.basics.settings.loader import DEFAULT_WRITABLE, PARSERS
+from configdb_sync.basics.settings.parsers import parse_setting
 from configdb_sync.errors import FileChangedError, NodeFileError, SettingsError
 from configdb_sync.fuel.nodes.directory import DirectoryNodes
 from configdb_sync.fuel.nodes.mcollective import MCollectiveNodes
@@ -128,7 +129,7 @@ def test_only_configured_paths_are_written(open_nodes: NodesFactory, node_dir: P
     replace_with_symlink(node_dir / "etc/hiera/directory", "../../srv/directory")
     with pytest.raises(NodeFileError, match="'writable' setting allows"):
         open_nodes().write("46", "directory/new.yaml", NEW_CONTENT, None)
-    nodes = open_nodes(["/srv/"])
+    nodes = open_nodes(PARSERS["writable"](["/srv/"]))
     assert nodes.write("46", "plugin.yaml", NEW_CONTENT, read_file(nodes, "plugin.yaml")).content == NEW_CONTENT
     assert nodes.write("46", "directory/new.yaml", NEW_CONTENT, None).target == "/srv/directory/new.yaml"
     with pytest.raises(NodeFileError, match=r"'writable' setting allows /srv\)"):
@@ -158,19 +159,19 @@ def test_only_configured_paths_are_written(open_nodes: NodesFactory, node_dir: P
     ],
 )
 def test_overly_broad_or_malformed_entry_is_rejected(entry: str) -> None:
-    with pytest.raises(SettingsError, match="'writable' setting is invalid"):
-        parse_writable_setting(["/etc/hiera", entry], 16)
+    with pytest.raises(SettingsError, match="writable"):
+        parse_setting("a test", "writable", ["/etc/hiera", entry], PARSERS["writable"])
 
 
 def test_environment_entries_are_dropped_without_an_environment() -> None:
-    writable_paths = parse_writable_setting()
+    writable_paths = parse_writable_setting(DEFAULT_WRITABLE, None)
     assert writable_paths.paths == ("/etc/hiera", "/etc/astute.yaml")
-    assert parse_writable_setting(env=16).paths == (*writable_paths.paths, "/etc/fuel/cluster/16")
+    assert parse_writable_setting(DEFAULT_WRITABLE, env=16).paths == (*writable_paths.paths, "/etc/fuel/cluster/16")
 
 
 @given(st.text(alphabet="/.abc<>\n\0é0", max_size=20), st.integers(1, 99))
 def test_patterns_do_not_match_outside_their_directory(suffix: str, env: int) -> None:
-    writable_paths = parse_writable_setting(env=env)
+    writable_paths = parse_writable_setting(DEFAULT_WRITABLE, env=env)
     if writable_paths.allows_via_astute_link(f"/etc/{suffix}.yaml"):
         assert suffix
         assert not set(suffix) & set("/\0\n")
