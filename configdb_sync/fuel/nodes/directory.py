@@ -27,7 +27,7 @@ from configdb_sync.fuel.nodes.node_files import (
     is_printable_name,
 )
 from configdb_sync.fuel.nodes.tree import DIRECTORY_OPEN_FLAGS, NodeTree, ResolvedPath
-from configdb_sync.fuel.nodes.tree_reading import open_regular_file, read_tree
+from configdb_sync.fuel.nodes.tree_reading import open_regular_file, read_stable_content, read_tree
 from configdb_sync.fuel.nodes.writable import ASTUTE_LINK, parse_writable_setting
 
 _NODE_PREFIX = "node-"
@@ -140,10 +140,10 @@ class DirectoryNodes:
             self._check_writable(tree, resolved.target)
             tree_writing.remove_stale_temp_files(resolved.dir_fd, self._clock(), resolved.file_stat)
             descriptor = stack.enter_context(open_regular_file(resolved))
-            open_file = tree_writing.inspect_file(descriptor, resolved.name, self._limits.file_bytes)
-            if open_file.content != expected.content:
+            content, file_stat = read_stable_content(descriptor, self._limits.file_bytes)
+            if content != expected.content:
                 raise node_files.build_changed_error()
-            yield resolved, open_file
+            yield resolved, tree_writing.OpenFile(descriptor, resolved.name, content, file_stat)
 
     def _check_writable(self, tree: NodeTree, target: str) -> None:
         """Raise ``NodeFileError`` unless the ``writable`` setting allows ``target``, directly or as a role file."""

@@ -12,7 +12,7 @@ import re
 import stat
 from collections import deque
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
 DIRECTORY_OPEN_FLAGS = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
@@ -55,6 +55,16 @@ class ResolvedPath:
         return self.file_stat is not None and stat.S_ISDIR(self.file_stat.st_mode)
 
 
+@contextmanager
+def open_entry(resolved: ResolvedPath, flags: int) -> Iterator[int]:
+    """Open the file or directory at ``resolved`` for the duration of the context, and yield its descriptor."""
+    descriptor = os.open(resolved.name, flags, dir_fd=resolved.dir_fd)
+    try:
+        yield descriptor
+    finally:
+        os.close(descriptor)
+
+
 class NodeTree:
     """One node's tree. ``root_fd`` is the directory that acts as the node's ``/``; the caller must close it."""
 
@@ -68,7 +78,7 @@ class NodeTree:
         A regular file that contains only a path is followed like a symlink, because some copy tools flatten symlinks
         that way. Raises ``OSError`` with ENOENT (a parent directory is missing), ELOOP, ENOTDIR or EACCES.
         """
-        with _DirectoryStack(self._root_fd) as stack:
+        with closing(_DirectoryStack(self._root_fd)) as stack:
             resolved = _resolve_path(stack, path)
             for _ in range(MAX_LINKS):
                 link_target = _read_flattened_link(resolved)
@@ -82,7 +92,7 @@ class NodeTree:
     @contextmanager
     def open_directory(self, path: str) -> Iterator[OpenDirectory]:
         """Open the directory at ``path`` for the duration of the context. Raises the same errors as ``resolve``."""
-        with _DirectoryStack(self._root_fd) as stack:
+        with closing(_DirectoryStack(self._root_fd)) as stack:
             resolved = _resolve_path(stack, path)
             if resolved.name != ".":
                 stack.push(resolved.name)
@@ -90,7 +100,7 @@ class NodeTree:
 
     def is_file(self, path: str) -> bool:
         """Return whether an absolute node path leads to a regular file."""
-        with suppress(OSError), _DirectoryStack(self._root_fd) as stack:
+        with suppress(OSError), closing(_DirectoryStack(self._root_fd)) as stack:
             return _resolve_path(stack, path).is_file
         return False
 
@@ -111,7 +121,7 @@ class OpenDirectory:
     @contextmanager
     def resolve(self, name: str) -> Iterator[ResolvedPath]:
         """Resolve an entry of this directory, with the same result as ``NodeTree.resolve``."""
-        file_stat = lstat_or_none(self.descriptor, name)
+        file_stat = _lstat_or_none(self.descriptor, name)
         if file_stat is not None and stat.S_ISREG(file_stat.st_mode):
             resolved = ResolvedPath(self.descriptor, name, self._stack.build_path(name), file_stat, is_symlink=False)
             if _read_flattened_link(resolved) is None:
@@ -127,12 +137,6 @@ class _DirectoryStack:
     def __init__(self, root_fd: int) -> None:
         self._names: list[str] = []
         self._descriptors = [root_fd]
-
-    def __enter__(self) -> _DirectoryStack:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.reset()
 
     @property
     def dir_fd(self) -> int:
@@ -153,14 +157,15 @@ class _DirectoryStack:
             self._names.pop()
             os.close(self._descriptors.pop())
 
-    def reset(self) -> None:
+    def close(self) -> None:
+        """Close all directories below the root, which becomes the current directory again."""
         while self._names:
             self.pop()
 
 
 def _resolve_path(stack: _DirectoryStack, path: str) -> ResolvedPath:
     """Resolve ``path`` from the root of the tree, leaving ``stack`` at the directory that contains the result."""
-    stack.reset()
+    stack.close()
     remaining_components = deque(path.split("/"))
     link_count = 0
     is_symlink = False
@@ -171,7 +176,7 @@ def _resolve_path(stack: _DirectoryStack, path: str) -> ResolvedPath:
         if component == "..":
             stack.pop()
             continue
-        file_stat = lstat_or_none(stack.dir_fd, component)
+        file_stat = _lstat_or_none(stack.dir_fd, component)
         if file_stat is not None and stat.S_ISLNK(file_stat.st_mode):
             link_count += 1
             if link_count > MAX_LINKS:
@@ -179,7 +184,7 @@ def _resolve_path(stack: _DirectoryStack, path: str) -> ResolvedPath:
             is_symlink = is_symlink or not _has_components(remaining_components)
             link_target = os.readlink(component, dir_fd=stack.dir_fd)
             if link_target.startswith("/"):
-                stack.reset()
+                stack.close()
             remaining_components.extendleft(reversed(link_target.split("/")))
         elif _has_components(remaining_components):
             stack.push(component)
@@ -194,7 +199,7 @@ def _has_components(components: Iterable[str]) -> bool:
     return any(component not in {"", "."} for component in components)
 
 
-def lstat_or_none(dir_fd: int, name: str) -> os.stat_result | None:
+def _lstat_or_none(dir_fd: int, name: str) -> os.stat_result | None:
     """Return the ``lstat`` result of an entry in an open directory, or None if it does not exist."""
     try:
         return os.stat(name, dir_fd=dir_fd, follow_symlinks=False)
@@ -209,11 +214,8 @@ def _read_flattened_link(resolved: ResolvedPath) -> str | None:
     """
     if not resolved.is_file or resolved.file_stat is None or not 0 < resolved.file_stat.st_size <= _MAX_LINK_TEXT_BYTES:
         return None
-    descriptor = os.open(resolved.name, FILE_OPEN_FLAGS, dir_fd=resolved.dir_fd)
-    try:
+    with open_entry(resolved, FILE_OPEN_FLAGS) as descriptor:
         content = os.read(descriptor, _MAX_LINK_TEXT_BYTES + 1)
-    finally:
-        os.close(descriptor)
     text = content.decode("utf-8", "replace")  # The pattern rejects the replacement character.
     if len(content) > _MAX_LINK_TEXT_BYTES or not _LINK_TEXT_PATTERN.fullmatch(text):
         return None

@@ -23,7 +23,7 @@ from configdb_sync.fuel.nodes.node_files import (
     SnapshotBuilder,
     is_printable_name,
 )
-from configdb_sync.fuel.nodes.tree import FILE_OPEN_FLAGS, NodeTree, OpenDirectory, ResolvedPath, lstat_or_none
+from configdb_sync.fuel.nodes.tree import FILE_OPEN_FLAGS, NodeTree, OpenDirectory, ResolvedPath, open_entry
 
 _READ_ATTEMPTS = 3
 
@@ -44,13 +44,10 @@ def open_regular_file(resolved: ResolvedPath) -> Iterator[int]:
         )
     if not resolved.is_file:
         raise NodeFileError("the path is not a regular file")
-    descriptor = os.open(resolved.name, FILE_OPEN_FLAGS, dir_fd=resolved.dir_fd)
-    try:
+    with open_entry(resolved, FILE_OPEN_FLAGS) as descriptor:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             raise NodeFileError("the path is not a regular file")
         yield descriptor
-    finally:
-        os.close(descriptor)
 
 
 def read_stable_content(descriptor: int, max_bytes: int) -> tuple[bytes, os.stat_result]:
@@ -117,10 +114,11 @@ class _TreeReader:
         """Read a directory recursively. ``ancestor_inodes`` identifies its parent directories, to detect loops."""
         try:
             with self._tree.open_directory(f"{HIERA_DIR}/{relative_dir}") as directory:
-                names_and_modes, inode = self._list_directory(directory.descriptor, ancestor_inodes)
-                self._read_files(
-                    directory, relative_dir, [name for name, _ in names_and_modes if name.endswith(YAML_SUFFIX)]
-                )
+                entries, inode = self._list_directory(directory.descriptor, ancestor_inodes)
+                file_names = [entry.name for entry in entries if entry.name.endswith(YAML_SUFFIX)]
+                self._read_files(directory, relative_dir, file_names)
+                # An entry may need the open directory to find out its type.
+                directory_names = [entry.name for entry in entries if self._is_subdirectory(relative_dir, entry)]
         except (OSError, NodeFileError) as error:
             if relative_dir:
                 self._snapshot.record_error(relative_dir, error)
@@ -135,23 +133,22 @@ class _TreeReader:
                 hint="check the directory on the node",
                 node=self._snapshot.node_id,
             ) from error
-        for name, mode in names_and_modes:
-            path = relative_dir + name
-            if name.endswith(YAML_SUFFIX):
-                continue
-            if stat.S_ISDIR(mode) or (stat.S_ISLNK(mode) and self._is_directory_link(path)):
-                if is_printable_name(name):
-                    self.read_directory(path + "/", (*ancestor_inodes, inode))
-                else:
-                    self._snapshot.record_error(path + "/", NodeFileError(UNPRINTABLE_NAME_MESSAGE))
+        for name in directory_names:
+            path = f"{relative_dir}{name}/"
+            if is_printable_name(name):
+                self.read_directory(path, (*ancestor_inodes, inode))
+            else:
+                self._snapshot.record_error(path, NodeFileError(UNPRINTABLE_NAME_MESSAGE))
 
-    def _list_directory(self, dir_fd: int, ancestor_inodes: tuple[_Inode, ...]) -> tuple[list[tuple[str, int]], _Inode]:
-        """Return a directory's entries as (name, mode) pairs, and the directory's inode.
+    def _list_directory(
+        self, dir_fd: int, ancestor_inodes: tuple[_Inode, ...]
+    ) -> tuple[list[os.DirEntry[str]], _Inode]:
+        """Return a directory's entries in the order of their names, and the directory's inode.
 
         Raises ``NodeFileError`` if there is a symlink loop or a read limit is exceeded.
         """
-        names = sorted(os.listdir(dir_fd))
-        self._entry_count += len(names)
+        entries = sorted(os.scandir(dir_fd), key=lambda entry: entry.name)
+        self._entry_count += len(entries)
         if self._entry_count > self._limits.entries:
             raise NodeFileError(
                 f"the Hiera directory has more than {self._limits.entries} entries",
@@ -163,12 +160,16 @@ class _TreeReader:
             raise NodeFileError("the symlink points to one of its parent directories")
         if len(ancestor_inodes) > self._limits.depth:
             raise NodeFileError(f"the directory is nested more than {self._limits.depth} directories deep")
-        return [(name, _get_mode_or_zero(dir_fd, name)) for name in names], inode
+        return entries, inode
 
-    def _is_directory_link(self, path: str) -> bool:
-        """Return whether a symlink points to a directory, or is broken and so may have pointed to a directory."""
+    def _is_subdirectory(self, relative_dir: str, entry: os.DirEntry[str]) -> bool:
+        """Return whether an entry is a directory to read, or a broken symlink that may have pointed to one."""
+        if entry.name.endswith(YAML_SUFFIX):
+            return False
+        if not entry.is_symlink():
+            return entry.is_dir()
         try:
-            with self._tree.resolve(f"{HIERA_DIR}/{path}") as resolved:
+            with self._tree.resolve(f"{HIERA_DIR}/{relative_dir}{entry.name}") as resolved:
                 return resolved.is_directory or resolved.file_stat is None
         except OSError:
             return True
@@ -190,8 +191,3 @@ class _TreeReader:
                 content, file_stat = read_stable_content(descriptor, self._limits.file_bytes)
             self._snapshot.reserve(len(content))
             return node_files.build_node_file(path, resolved.target, content, file_stat)
-
-
-def _get_mode_or_zero(dir_fd: int, name: str) -> int:
-    file_stat = lstat_or_none(dir_fd, name)
-    return 0 if file_stat is None else file_stat.st_mode

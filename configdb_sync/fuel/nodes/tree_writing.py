@@ -24,7 +24,7 @@ from configdb_sync.fuel.nodes.node_files import (
     build_changed_error,
     build_hard_link_error,
 )
-from configdb_sync.fuel.nodes.tree import DIRECTORY_OPEN_FLAGS, NodeTree, ResolvedPath
+from configdb_sync.fuel.nodes.tree import DIRECTORY_OPEN_FLAGS, NodeTree, ResolvedPath, open_entry
 from configdb_sync.fuel.nodes.tree_reading import read_stable_content
 
 STALE_TEMP_FILE_SECONDS = 600.0
@@ -43,14 +43,8 @@ class OpenFile:
 
     descriptor: int
     name: str
-    file_stat: os.stat_result
     content: bytes = field(repr=False)
-
-
-def inspect_file(descriptor: int, name: str, max_bytes: int) -> OpenFile:
-    """Read an open regular file of at most ``max_bytes`` bytes. Raises the errors of ``read_stable_content``."""
-    content, file_stat = read_stable_content(descriptor, max_bytes)
-    return OpenFile(descriptor, name, file_stat, content)
+    file_stat: os.stat_result
 
 
 def replace(dir_fd: int, open_file: OpenFile, content: bytes) -> os.stat_result:
@@ -58,7 +52,7 @@ def replace(dir_fd: int, open_file: OpenFile, content: bytes) -> os.stat_result:
 
     The owner, group, mode and extended attributes are preserved.
 
-    Raises ``FileChangedError`` if the file has changed since it was inspected, and ``NodeFileError`` or ``OSError`` for
+    Raises ``FileChangedError`` if the file has changed since it was read, and ``NodeFileError`` or ``OSError`` for
     other failures. The old file is then intact and the temporary file is removed.
     """
     if open_file.file_stat.st_nlink > 1:
@@ -94,7 +88,7 @@ def create(dir_fd: int, name: str, content: bytes, mode: int) -> os.stat_result:
 
 
 def remove(dir_fd: int, open_file: OpenFile) -> None:
-    """Remove a file. Raises ``FileChangedError`` if it has changed since it was inspected."""
+    """Remove a file. Raises ``FileChangedError`` if it has changed since it was read."""
     _check_unchanged(dir_fd, open_file)
     os.unlink(open_file.name, dir_fd=dir_fd)
     os.fsync(dir_fd)
@@ -159,8 +153,7 @@ def _create_directory(resolved: ResolvedPath) -> None:
     """Create a directory with its parent's owner and mode, and put our marker file in it."""
     with contextlib.suppress(FileExistsError):
         os.mkdir(resolved.name, 0o700, dir_fd=resolved.dir_fd)
-        new_dir_fd = os.open(resolved.name, DIRECTORY_OPEN_FLAGS, dir_fd=resolved.dir_fd)
-        try:
+        with open_entry(resolved, DIRECTORY_OPEN_FLAGS) as new_dir_fd:
             _inherit_owner(new_dir_fd, resolved.dir_fd)
             os.fchmod(new_dir_fd, stat.S_IMODE(os.fstat(resolved.dir_fd).st_mode))
             os.close(
@@ -168,19 +161,14 @@ def _create_directory(resolved: ResolvedPath) -> None:
             )
             os.fsync(new_dir_fd)
             os.fsync(resolved.dir_fd)
-        finally:
-            os.close(new_dir_fd)
 
 
 def _remove_marked_directory(resolved: ResolvedPath) -> bool:
     """Remove a directory if it contains only our marker file, and return whether it was removed."""
-    dir_fd = os.open(resolved.name, DIRECTORY_OPEN_FLAGS, dir_fd=resolved.dir_fd)
-    try:
+    with open_entry(resolved, DIRECTORY_OPEN_FLAGS) as dir_fd:
         if os.listdir(dir_fd) != [MARKER_FILE]:  # noqa: PTH208  # Path cannot list a descriptor
             return False
         os.unlink(MARKER_FILE, dir_fd=dir_fd)
-    finally:
-        os.close(dir_fd)
     os.rmdir(resolved.name, dir_fd=resolved.dir_fd)
     os.fsync(resolved.dir_fd)
     return True

@@ -15,6 +15,7 @@ import pytest
 
 from configdb_sync.errors import FileChangedError, NodeFileError
 from configdb_sync.fuel.nodes import tree_writing
+from configdb_sync.fuel.nodes.tree_reading import read_stable_content
 from tests.fuel.nodes.trees import ACL
 
 OLD_CONTENT = b"old: 1\n"
@@ -33,8 +34,9 @@ class Directory:
         self.file_descriptors: list[int] = []
 
     def inspect_file(self) -> tree_writing.OpenFile:
-        self.file_descriptors.append(os.open(self.file, os.O_RDONLY))
-        return tree_writing.inspect_file(self.file_descriptors[-1], "x.yaml", 1000)
+        descriptor = os.open(self.file, os.O_RDONLY)
+        self.file_descriptors.append(descriptor)
+        return tree_writing.OpenFile(descriptor, "x.yaml", *read_stable_content(descriptor, 1000))
 
     def close(self) -> None:
         for descriptor in (self.descriptor, *self.file_descriptors):
@@ -290,13 +292,14 @@ def test_hard_link_from_a_killed_create_is_removed_immediately(directory: Direct
 
 WRITER_SCRIPT = """
     import os, sys
-    from configdb_sync.fuel.nodes import tree_writing
+    from configdb_sync.fuel.nodes import tree_reading, tree_writing
     directory = os.open(sys.argv[1], os.O_RDONLY | os.O_DIRECTORY)
     print("ready", flush=True)
     for number in range(int(sys.argv[2])):
         content = b"%08d: " % number + bytes([97 + number % 26]) * 100_000 + b"\\n"
         descriptor = os.open("x.yaml", os.O_RDONLY, dir_fd=directory)
-        tree_writing.replace(directory, tree_writing.inspect_file(descriptor, "x.yaml", 1 << 20), content)
+        open_file = tree_writing.OpenFile(descriptor, "x.yaml", *tree_reading.read_stable_content(descriptor, 1 << 20))
+        tree_writing.replace(directory, open_file, content)
         os.close(descriptor)
 """
 
