@@ -13,7 +13,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from configdb_sync.errors import NodeError
+from configdb_sync.errors import NodeError, NodeFileError
 from configdb_sync.fuel.mcollective.outcomes import Reply
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, ReadLimits
 from configdb_sync.fuel.nodes.remote.agents import Agents
@@ -183,15 +183,14 @@ chunk_line_lists = st.lists(
 def test_arbitrary_chunks_never_yield_unverified_content(rounds: list[list[bytes]]) -> None:
     download = ChunkedDownload("/etc/hiera/a.yaml", max_bytes=100, attempts_left=3, size=5)
     for chunk_lines in rounds:
-        if not download.is_pending:
-            break
         (chunk,) = plan_next_chunks([download])
         try:
-            download.feed(chunk, chunk_lines)
-        except OutputError:
+            content = download.feed(chunk, chunk_lines)
+        except OutputError, NodeFileError:
             return
-    if download.content is not None:
-        assert hashlib.sha256(download.content).hexdigest() == download.digest
+        if content is not None:
+            assert hashlib.sha256(content).hexdigest() == download.digest
+            return
 
 
 @pytest.mark.slow

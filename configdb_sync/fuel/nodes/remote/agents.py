@@ -105,8 +105,6 @@ def parse_command_output(outcome: Outcome) -> CommandOutput | NodeError:
 def _to_bytes(value: object) -> bytes:
     if value is None:
         return b""
-    if isinstance(value, str):
-        return value.encode("utf-8", "surrogateescape")
     if isinstance(value, bytes):
         return value
     raise OutputError("the output is not a string")

@@ -341,7 +341,7 @@ class _ListingParser:
 
 @dataclass
 class ChunkedDownload:
-    """A file that is downloaded in chunks. When it is finished, either ``content`` or ``error`` is set.
+    """A file that is downloaded in chunks.
 
     The download restarts whenever the file changes, until ``attempts_left`` reaches zero.
     """
@@ -354,39 +354,35 @@ class ChunkedDownload:
     digest: str = ""
     received_chunks: list[bytes] = field(default_factory=list)
     received_bytes: int = 0
-    content: bytes | None = None
-    error: NodeFileError | None = None
 
-    @property
-    def is_pending(self) -> bool:
-        """Whether more chunks are needed."""
-        return self.content is None and self.error is None
+    def feed(self, chunk: FileChunk, lines: Sequence[bytes]) -> bytes | None:
+        """Process the output lines for one chunk. Return the file's content, or None if more chunks are needed.
 
-    def feed(self, chunk: FileChunk, lines: Sequence[bytes]) -> None:
-        """Process the output lines for one chunk.
-
-        The download restarts if the file has changed, and fails if the file cannot be read. Raises ``OutputError`` if
-        the lines are malformed.
+        The download restarts if the file has changed. Raises ``NodeFileError`` if the file cannot be read, and
+        ``OutputError`` if the lines are malformed.
         """
         state_before, digest, encoded_content, state_after, encoded_error = lines
         if not state_before:
-            self._abort(NodeFileError("the file no longer exists"))
-            return
+            raise NodeFileError("the file no longer exists")
         state = _parse_file_state(state_before)
         if state.kind != "f":
-            self._abort(NodeFileError("the path is not a regular file"))
-        elif state.size > self.max_bytes:
-            self._abort(node_files.build_file_too_large_error(self.max_bytes))
-        elif encoded_error:
+            raise NodeFileError("the path is not a regular file")
+        if state.size > self.max_bytes:
+            raise node_files.build_file_too_large_error(self.max_bytes)
+        if encoded_error:
             reason, hint = parse_system_error(decode_base64(encoded_error))
-            self._abort(NodeFileError(f"cannot be read: {reason}", hint=hint))
-        elif not state_after or _parse_file_state(state_after) != state or (chunk.offset and self.state != state):
-            self._restart()
-        else:
-            self._append_chunk(chunk, state, digest, encoded_content)
+            raise NodeFileError(f"cannot be read: {reason}", hint=hint)
+        if state_after and _parse_file_state(state_after) == state and (not chunk.offset or self.state == state):
+            if not self._append_chunk(chunk, state, digest, encoded_content):
+                return None
+            content = b"".join(self.received_chunks)
+            if self.received_bytes == state.size and hashlib.sha256(content).hexdigest() == self.digest:
+                return content
+        self._restart()
+        return None
 
-    def _append_chunk(self, chunk: FileChunk, state: FileState, digest: bytes, encoded_content: bytes) -> None:
-        """Add a chunk. After the last one, set ``content`` if the digest matches, or else restart the download."""
+    def _append_chunk(self, chunk: FileChunk, state: FileState, digest: bytes, encoded_content: bytes) -> bool:
+        """Add a chunk, and return whether it is the last one."""
         if not chunk.offset:
             self.state, self.digest, self.size = state, digest.decode("ascii", "replace"), state.size
         decompressed = decompress_output(encoded_content, chunk.length)
@@ -394,23 +390,14 @@ class ChunkedDownload:
             raise OutputError("a file chunk is truncated")
         self.received_chunks.append(decompressed.content)
         self.received_bytes += len(decompressed.content)
-        if self.received_bytes < state.size and len(decompressed.content) == chunk.length:
-            return
-        content = b"".join(self.received_chunks)
-        if self.received_bytes == state.size and hashlib.sha256(content).hexdigest() == self.digest:
-            self.content, self.received_chunks = content, []
-        else:
-            self._restart()
+        return self.received_bytes >= state.size or len(decompressed.content) < chunk.length
 
     def _restart(self) -> None:
-        """Discard the received chunks and use up one attempt. Sets ``error`` if no attempts remain."""
+        """Discard the received chunks and use up one attempt. Raises ``NodeFileError`` if no attempts remain."""
         self.attempts_left -= 1
         self.received_chunks, self.received_bytes, self.state = [], 0, None
         if self.attempts_left <= 0:
-            self.error = node_files.build_concurrent_write_error()
-
-    def _abort(self, error: NodeFileError) -> None:
-        self.error, self.received_chunks = error, []
+            raise node_files.build_concurrent_write_error()
 
 
 def plan_next_chunks(downloads: Iterable[ChunkedDownload]) -> list[FileChunk]:

@@ -229,17 +229,18 @@ class RemoteNodeReader:
 
     def _record_chunks(self, chunks: list[FileChunk], stdout: bytes) -> NextStep:
         """Add the received chunks to their downloads, record the finished files, and return the next step."""
-        downloads_by_path = {download.path: download for download in self._downloads.values()}
+        relative_paths = {download.path: relative_path for relative_path, download in self._downloads.items()}
         for chunk, lines in zip(chunks, split_chunk_output(stdout, len(chunks)), strict=True):
-            downloads_by_path[chunk.path].feed(chunk, lines)
-        for relative_path, download in list(self._downloads.items()):
-            if download.is_pending:
-                continue
+            relative_path = relative_paths[chunk.path]
+            download = self._downloads[relative_path]
+            try:
+                content = download.feed(chunk, lines)
+                if content is None or download.state is None:
+                    continue
+                self._add_file(relative_path, download.state, content, download.digest)
+            except NodeFileError as error:
+                self._snapshot.record_error(relative_path, error)
             del self._downloads[relative_path]
-            if download.content is not None and download.state is not None:
-                self._add_file(relative_path, download.state, download.content, download.digest)
-            else:
-                self._snapshot.record_error(relative_path, download.error or NodeFileError("the file no longer exists"))
         return self._request_chunks_or_build_snapshot()
 
     def _request_chunks_or_build_snapshot(self) -> NextStep:

@@ -107,12 +107,12 @@ class RemoteFileWriter:
         Raises ``NodeFileError`` unless the status is an expected one.
         """
         inbox = send_to_inboxes(self.agents, self.commands, {self.node_id: upload})[self.node_id]
-        if isinstance(inbox, NodeError):
-            raise _to_file_error(inbox, action) from inbox
         try:
+            if isinstance(inbox, NodeError):
+                raise inbox
             output = self.agents.run(self.node_id, self.commands.build_command(name, inbox, *arguments))
         except NodeError as error:
-            raise _to_file_error(error, action) from error
+            raise NodeFileError(f"cannot be {action}: {error.message}", hint=error.hint) from error
         reply = _REPLY_PATTERN.fullmatch(output.stdout) if output.exit_code == 0 else None
         if reply is None:
             reason = describe_command_failure(output) or "the node's reply is malformed"
@@ -172,7 +172,3 @@ def _build_status_error(reply: re.Match[bytes], output: CommandOutput, action: s
         return NodeFileError(*_ERRORS_BY_STATUS[status])
     reason, hint = parse_system_error(output.stderr)
     return NodeFileError(f"cannot be {action}: {reason}", hint=hint)
-
-
-def _to_file_error(error: NodeError, action: str) -> NodeFileError:
-    return NodeFileError(f"cannot be {action}: {error.message}", hint=error.hint)
