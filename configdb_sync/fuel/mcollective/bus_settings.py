@@ -12,7 +12,7 @@ from pathlib import Path
 
 from configdb_sync.basics.common.paths import is_dir
 from configdb_sync.errors import BusError, SettingsError
-from configdb_sync.fuel.mcollective.envelope import CALLER_PATTERN, FUEL_TTL_SECONDS, IDENTITY_PATTERN, Signer
+from configdb_sync.fuel.mcollective.envelope import FUEL_TTL_SECONDS, IDENTITY_PATTERN, Signer
 
 _EXPIRATION_MARGIN_SECONDS = 10
 """The broker keeps a message this much longer than its ttl, as with MCollective's own client."""
@@ -208,7 +208,6 @@ def _parse_signer(options: _ClientConfig, identity: str, uid: int) -> Signer:
         raise SettingsError(f"{options.file}: the option 'identity' is {identity[:40]!r}", hint=_IDENTITY_HINT)
     caller_type = options.get_string("psk.callertype", "uid")
     caller = f"identity={identity}" if caller_type == "identity" else f"uid={uid}"
-    assert CALLER_PATTERN.fullmatch(caller)
     return Signer(
         identity=identity,
         psk=options.get_string("psk", env_var="MCOLLECTIVE_PSK").encode("utf-8", "surrogateescape"),

@@ -22,7 +22,6 @@ from configdb_sync.fuel.mcollective.marshal import MarshalError, MarshalLimits, 
 from configdb_sync.fuel.mcollective.outcomes import UNREADABLE_REPLY_CODE, ErrorReply, Reply
 
 IDENTITY_PATTERN = re.compile(r"[\w.-]{1,200}", flags=re.ASCII)
-CALLER_PATTERN = re.compile(r"\w+=[\w.-]+", flags=re.ASCII)
 FUEL_TTL_SECONDS = 4294957
 """The maximum age of a request. This is Fuel's value, which is effectively unlimited."""
 

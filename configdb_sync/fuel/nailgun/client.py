@@ -116,10 +116,8 @@ class NailgunClient(NailgunConnection):
 
         Raises ``EnvironmentMismatchError`` if the environment does not exist.
         """
-        nodes = self.get(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))
-        if nodes is None:
-            # Do not treat a 404 as an empty list, because the caller could then delete the data of every node.
-            raise NailgunResponseError(f"GET {self.url}/api/nodes returned HTTP 404", hint=ADDRESS_HINT)
+        # Do not treat a 404 as an empty list, because the caller could then delete the data of every node.
+        nodes = self.get_required(f"/api/nodes?cluster_id={env}", lambda body: model.parse_nodes(body, env))
         if not nodes:
             # Nailgun also returns an empty list for an unknown environment.
             self.get_cluster(env)

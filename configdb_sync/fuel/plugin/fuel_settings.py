@@ -50,7 +50,6 @@ class PluginSection:
     origin: str
     attributes: Mapping[str, Any] = field(repr=False)
     metadata: Mapping[str, Any] = field(repr=False)
-    master_ip: str | None = None
 
 
 @dataclass(frozen=True)
@@ -90,7 +89,7 @@ class Master:
         if not _is_plugin_enabled(path, deployment_data):
             return None, master_ip
         metadata = _get_mapping(path, section, "metadata")
-        return PluginSection(f"{path} ({PLUGIN_NAME})", section, metadata, master_ip), master_ip
+        return PluginSection(f"{path} ({PLUGIN_NAME})", section, metadata), master_ip
 
     def list_node_ids(self, env: int) -> frozenset[str] | None:
         """Return the IDs of an environment's nodes as of its latest deployment, or None if they are unknown.
@@ -509,4 +508,4 @@ def _build_section_layer(section: PluginSection, master_ip: str | None, *, warn:
     attributes, errors = select_attributes(section)
     for error in errors:
         _LOG.log(logging.WARNING if warn else logging.INFO, "ignoring an invalid field in the Fuel UI: %s", error)
-    return build_layer(section.origin, attributes, section.metadata, section.master_ip or master_ip)
+    return build_layer(section.origin, attributes, section.metadata, master_ip)

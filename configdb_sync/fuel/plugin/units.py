@@ -112,10 +112,9 @@ class ServiceError(ConfigDBSyncError):
 
 @dataclass(frozen=True)
 class Systemd:
-    """The systemd installation under ``root``. Drop-ins are written to ``unit_directory``."""
+    """The systemd installation under ``root``."""
 
     root: Path = Path("/")
-    unit_directory: str = "etc/systemd/system"
 
     def is_running(self) -> bool:
         """Return whether this machine is running systemd."""
@@ -182,7 +181,7 @@ class Systemd:
         return self._call_systemctl("show", f"--property={name}", unit).stdout.strip().removeprefix(f"{name}=")
 
     def _get_drop_in_path(self, unit: str) -> Path:
-        return self.root / self.unit_directory / f"{unit}.d" / DROP_IN_NAME
+        return self.root / "etc/systemd/system" / f"{unit}.d" / DROP_IN_NAME
 
     def _call_systemctl(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         try:
