@@ -163,10 +163,9 @@ class EnvironmentImport:
             self._check_levels_match(environment)
             if not replace:
                 self._check_no_conflicts(environment, documents)
-        definitions = self._client.get_definitions(self._ensure_environment(environment), include_history=True)
-        definition_ids = {name: definition.id for name, definition in definitions.items()}
+        environment = self._ensure_environment(environment)
         written = unchanged = 0
-        for address, kind, document, stored in self._pair_with_stored(documents, definition_ids):
+        for address, kind, document, stored in self._pair_with_stored(documents, environment):
             if not is_json_equal(stored, document):
                 self._client.put_document(address.env, address.levels, address.definition, document, kind=kind)
                 self.written_addresses.add(address)
@@ -176,16 +175,15 @@ class EnvironmentImport:
         return LoadResult(written, unchanged)
 
     def _pair_with_stored(
-        self, entries: Iterable[DumpEntry], definition_ids: Mapping[str, int]
+        self, entries: Iterable[DumpEntry], environment: StoredEnvironment
     ) -> Iterator[tuple[DocumentAddress, str, dict[str, Json], Document]]:
-        """Yield the address, the kind, and the dumped and the stored content of each document of these data sources."""
-        reader = BatchReader(self._client, self._manifest.env)
+        """Yield each document's address, kind, and dumped and stored content, if its data source exists."""
+        definitions = self._client.get_definitions(environment, include_history=True)
+        reader = BatchReader(self._client, environment.id)
         for levels, group in groupby(entries, attrgetter("levels")):
             reader.fetch([levels])
-            for entry in (entry for entry in group if entry.data_source in definition_ids):
-                address = DocumentAddress(
-                    self._manifest.env, levels, entry.data_source, definition_ids[entry.data_source]
-                )
+            for entry in (entry for entry in group if entry.data_source in definitions):
+                address = DocumentAddress(environment.id, levels, entry.data_source, definitions[entry.data_source].id)
                 for kind, document in ((VALUES, entry.values), (OVERRIDES, entry.overrides)):
                     stored = reader.read(levels, address.definition, kind).document
                     check_format(address, kind, stored)
@@ -200,9 +198,7 @@ class EnvironmentImport:
             )
 
     def _check_no_conflicts(self, environment: StoredEnvironment, documents: Iterable[DumpEntry]) -> None:
-        definitions = self._client.get_definitions(environment, include_history=True)
-        definition_ids = {name: definition.id for name, definition in definitions.items()}
-        for address, kind, document, stored in self._pair_with_stored(documents, definition_ids):
+        for address, kind, document, stored in self._pair_with_stored(documents, environment):
             if stored and not is_json_equal(stored, document):
                 raise LoadConflictError(
                     f"{address.data_source} at {format_level_path(address.levels)} in environment {environment.id}"

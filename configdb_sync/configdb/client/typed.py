@@ -111,12 +111,10 @@ def render_value(value: Json, output_format: str) -> str:
     return _dump_json(value, indent=2)
 
 
-def render_lookup(lookup_result: Mapping[str, tuple[Json, str]], output_format: str) -> str:
+def render_lookup(lookup_result: dict[str, tuple[Json, str]], output_format: str) -> str:
     """Render keys with their values and the levels that supply them. ``plain`` prints one line per key."""
     if output_format != "plain":
-        return render_value(
-            {key: list(value_and_level) for key, value_and_level in lookup_result.items()}, output_format
-        )
+        return render_value(lookup_result, output_format)
     return "\n".join(f"{level_path}\t{key}\t{_dump_json(value)}" for key, (value, level_path) in lookup_result.items())
 
 

@@ -140,14 +140,6 @@ def _build_resolve_query(kind: Kind | None, *, by_name: bool, lock: bool) -> Sel
     return query.outerjoin_from(_ENVIRONMENTS, document, true()).add_columns(*document.c)
 
 
-_SELECT_LEVELS = (
-    select(_LEVELS.c.name.label("level"))
-    .select_from(_ENVIRONMENTS.outerjoin(_LEVELS, _LEVELS.c.environment_id == _ENVIRONMENTS.c.id))
-    .where(_ENVIRONMENTS.c.id == bindparam("environment"))
-    .order_by(_LEVELS.c.position)
-)
-
-
 def locate_document(connection: Connection, environment_id: int, path: DocumentPath) -> DocumentLocation:
     """Look up the environment, levels and resource definition that a document path refers to.
 
@@ -198,7 +190,8 @@ def check_levels(connection: Connection, environment_id: int, levels: LevelPath)
     """
     rows: Sequence[Row[Any]] = ()
     if is_valid_id(environment_id):
-        rows = connection.execute(_SELECT_LEVELS, {"environment": environment_id}).all()
+        query = _build_resolve_query(None, by_name=False, lock=False)
+        rows = connection.execute(query, {"environment": environment_id, "resource": UNUSED_ID}).all()
     _check_level_rows(environment_id, rows, levels)
 
 

@@ -46,14 +46,13 @@ def run_document_transaction[Result](database: Database, environment_id: int, ca
     )
 
 
-def run_environment_transaction[Result](database: Database, environment_id: int, callback: Callback[Result]) -> Result:
-    """Run ``callback`` in a transaction that has exclusive access to one environment."""
+def run_structure_transaction[Result](
+    database: Database, environment_id: int | None, callback: Callback[Result]
+) -> Result:
+    """Run ``callback`` in a transaction that has exclusive access to one environment, or to all without an ID."""
+    if environment_id is None:
+        return database.write(callback, locks=(_CATALOG_LOCK, {}))
     return database.write(callback, locks=(_STRUCTURE_LOCKS, {"number": _get_lock_number(environment_id)}))
-
-
-def run_catalog_transaction[Result](database: Database, callback: Callback[Result]) -> Result:
-    """Run ``callback`` in a transaction that excludes all other writers."""
-    return database.write(callback, locks=(_CATALOG_LOCK, {}))
 
 
 def _get_lock_number(environment_id: int) -> int:

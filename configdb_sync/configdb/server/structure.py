@@ -5,9 +5,8 @@ a request names what it changes.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
-from functools import partial
 
 import sqlalchemy as sa
 
@@ -16,7 +15,7 @@ from configdb_sync.configdb.server import schema
 from configdb_sync.configdb.server.block_store import delete_unused_blocks
 from configdb_sync.configdb.server.document_paths import ROOT, is_valid_id
 from configdb_sync.configdb.server.errors import DataConflictError, build_not_found_error
-from configdb_sync.configdb.server.locks import Callback, run_catalog_transaction, run_environment_transaction
+from configdb_sync.configdb.server.locks import Callback, run_structure_transaction
 from configdb_sync.configdb.server.messages import ConfigDBRequest, no_content_response
 from configdb_sync.infrastructure.web.responses import ApiResponse
 
@@ -40,11 +39,8 @@ def change_structure[Result](
 
     Raises ``DataConflictError``, and changes nothing, if the nodes of a synced environment would lose their overrides.
     """
-    run: Callable[[Callback[Result]], Result] = partial(run_catalog_transaction, request.database)
-    if environment_id is not None:
-        run = partial(run_environment_transaction, request.database, environment_id)
     if request.list_synced_sources is None:
-        return run(callback)
+        return run_structure_transaction(request.database, environment_id, callback)
     synced_sources: dict[int, Collection[str]] = {}
 
     def change_and_compare(connection: sa.Connection) -> Result:
@@ -59,7 +55,7 @@ def change_structure[Result](
 
     while True:
         try:
-            return run(change_and_compare)
+            return run_structure_transaction(request.database, environment_id, change_and_compare)
         except _UncheckedChangeError as change:
             # The hook needs a connection of its own, so it must not run inside the transaction.
             synced_sources[change.args[0]] = request.list_synced_sources(change.args[0])
