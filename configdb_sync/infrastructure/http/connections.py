@@ -63,7 +63,6 @@ class HttpTransport:
         if urls.is_loopback_host(urls.get_host(self.base_url)):
             self._send_options["proxies"] = {}
         if insecure and ca_file is None:
-            self._send_options["verify"] = False
             urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
 
     def send(self, request: HttpRequest) -> HttpResponse:

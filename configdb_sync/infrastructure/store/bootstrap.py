@@ -45,7 +45,7 @@ class TableSet:
     migrations_directory: Path
     head: str
     version_table: str
-    encrypted_tables: tuple[EncryptedTable, ...] = ()
+    encrypted_tables: tuple[EncryptedTable, ...]
 
     @property
     def stored_format(self) -> StoredFormat:
@@ -90,11 +90,10 @@ def open_and_migrate(
     database = Database(url, description=tables.description, connections=connections)
     try:
         _migrate(database, tables)
-        if tables.encrypted_tables:
-            database.refresh_encryption = functools.partial(_refresh_encryption, database, tables)
-            if not is_converting:
-                _encrypt_if_empty(database, tables)
-            database.refresh_encryption()
+        database.refresh_encryption = functools.partial(_refresh_encryption, database, tables)
+        if not is_converting:
+            _encrypt_if_empty(database, tables)
+        database.refresh_encryption()
         database.error_factory = error_factory or database.error_factory
         database.track_commits = database.is_postgresql
     except BaseException:
@@ -200,13 +199,11 @@ def _lock_sqlite_and_enable_wal(database: Database) -> Iterator[None]:
         return
     # Switching to WAL requires exclusive access. The kernel releases the file lock if the process dies.
     lock_descriptor = os.open(f"{database.url.database}{sqlite_files.LOCK_SUFFIX}", os.O_CREAT | os.O_RDWR, 0o600)
-    try:
-        fcntl.flock(lock_descriptor, fcntl.LOCK_EX)
+    with os.fdopen(lock_descriptor, "rb") as lock_file:
+        fcntl.flock(lock_file, fcntl.LOCK_EX)
         with database.connect() as connection:
             engine.enable_wal(connection.exec_driver_sql)
         yield
-    finally:
-        os.close(lock_descriptor)
 
 
 def _create_or_upgrade(connection: Connection, tables: TableSet) -> None:

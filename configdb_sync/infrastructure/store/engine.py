@@ -192,14 +192,12 @@ def create_engine(url: sqlalchemy.URL, description: str, pool_size: int) -> Engi
 
 def _set_up_sqlite(connection: Any, _record: object) -> None:
     connection.isolation_level = None  # keep the driver from issuing a deferred BEGIN
-    cursor = connection.cursor()
-    cursor.execute("PRAGMA foreign_keys=ON")
-    cursor.execute("PRAGMA synchronous=FULL")
+    connection.execute("PRAGMA foreign_keys=ON")
+    connection.execute("PRAGMA synchronous=FULL")
     # Deleted rows hold passwords, and the default differs between builds of SQLite.
-    cursor.execute("PRAGMA secure_delete=ON")
+    connection.execute("PRAGMA secure_delete=ON")
     # 256 KiB per connection. Any other connection's write clears the cache, and the kernel caches the pages anyway.
-    cursor.execute("PRAGMA cache_size=-256")
-    cursor.close()
+    connection.execute("PRAGMA cache_size=-256")
 
 
 def enable_wal(execute: Callable[[str], object]) -> None:

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 import sqlalchemy as sa
-from cachetools import LRUCache
+from cachetools import LRUCache, cached
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS, cache_large_blocks, compress_parts, is_large
@@ -249,20 +249,14 @@ def _pack_value(value: Json) -> _PackedValue:
     return _PackedValue(compress_json({"value": value}))
 
 
-_UNPACKED_VALUES: LRUCache[bytes, Json] = LRUCache(16)
-_UNPACK_LOCK = threading.Lock()
-
-
+# Without the condition, all threads would miss the cache at the start of a sync, and each would parse its own copy.
+@cached(LRUCache(16), condition=threading.Condition())
 def _unpack_value(stored_value: _PackedValue) -> Json:
     """Decompress a large value. The result is cached, and is shared between sync records.
 
     The cache is keyed by the stored bytes, so a damaged value is still detected.
     """
-    # Without the lock, all threads would miss the cache at the start of a sync, and each would parse its own copy.
-    with _UNPACK_LOCK:
-        if stored_value.packed not in _UNPACKED_VALUES:
-            _UNPACKED_VALUES[stored_value.packed] = decompress_json(stored_value.packed)["value"]
-        return _UNPACKED_VALUES[stored_value.packed]
+    return decompress_json(stored_value.packed)["value"]
 
 
 # These statements are built only once, because a sync executes them for every node, and building a statement takes

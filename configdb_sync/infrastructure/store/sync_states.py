@@ -243,7 +243,6 @@ def build_matrix(environment_id: int, inputs: MatrixInput, data_sources: Collect
 
 
 _States = tuple[SyncState | None, ...]
-_NO_FAILURES: frozenset[str | None] = frozenset()
 
 
 def _build_row(
@@ -264,7 +263,7 @@ def _build_row(
         else:
             node_state = SyncState.FAILED
             problems += (Problem(None, f"run {awaited_run.id} died before it finished syncing this node"),)
-    failed_sources = frozenset(problem.data_source for problem in problems) if problems else _NO_FAILURES
+    failed_sources = frozenset(problem.data_source for problem in problems)
     if node_state is None and None in failed_sources:
         node_state = SyncState.FAILED
     states = compute_states(documents, failed_sources, node_state)

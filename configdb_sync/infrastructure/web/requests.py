@@ -72,10 +72,7 @@ def parse_target(raw_target: str) -> RequestTarget:
         raw_target = raw_target[origin_match.end() :]
         raw_target = raw_target if raw_target.startswith("/") else f"/{raw_target}"
     path, separator, query = raw_target.partition("?")
-    encoded_segments = path.removeprefix("/").split("/")
-    segments = tuple(
-        [percent_decode(segment, "the path") for segment in encoded_segments] if "%" in path else encoded_segments
-    )
+    segments = tuple(percent_decode(segment, "the path") for segment in path.removeprefix("/").split("/"))
     return RequestTarget(segments, query if separator else None)
 
 

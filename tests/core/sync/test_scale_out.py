@@ -112,7 +112,7 @@ def count_work(directory: Path, node_count: int, rule: Sequence[str]) -> Counter
         cli, calls = create_command_line(directory / "state", patch), count_calls(patch)
         for description, command in iter_runs(cli, directory / "trees", node_count, rule):
             calls.clear()
-            records._UNPACKED_VALUES.clear()  # Each real run is a new process.
+            records._unpack_value.cache_clear()  # Each real run is a new process.
             # With threads, the order of the nodes would vary, and so would the first few misses.
             result = cli(*command.split(), "--parallel", 1, "--from", directory / "trees", *OPTIONS)
             assert result.code in {0, FINDINGS_EXIT_CODE}, result.out + result.err

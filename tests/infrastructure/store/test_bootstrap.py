@@ -71,7 +71,7 @@ def test_older_revision_is_upgraded(url: str, tmp_path: Path) -> None:
     def add_migration(revision: str, previous_revision: str | None, statement: str) -> TableSet:
         text = MIGRATION.format(revision=revision, previous_revision=previous_revision, statement=statement)
         (directory / "versions" / f"{revision}.py").write_text(text)
-        return TableSet("the test database", lambda: metadata, directory, revision, "test_schema")
+        return TableSet("the test database", lambda: metadata, directory, revision, "test_schema", ())
 
     first_tables = add_migration("v0001", None, "CREATE TABLE things (name TEXT)")
     with (
