@@ -13,12 +13,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from prometheus_client import CollectorRegistry, Counter, Histogram, generate_latest, values
+from prometheus_client import Counter, Histogram, values
 from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.multiprocess import MultiProcessCollector
-from prometheus_client.registry import Collector
 
 from configdb_sync.basics.common.private_files import is_disk_full
+from configdb_sync.operations.status.gauges import render_families
 
 # These labels cannot collide with a tenant ID, which never contains a slash.
 OTHER_TENANTS = "/other"
@@ -88,10 +88,10 @@ class RequestMetrics:
 
     def render(self, *, outbox_size: int) -> bytes:
         """Return the metrics of all workers in Prometheus's text format."""
-        registry = CollectorRegistry()
-        MultiProcessCollector(registry, str(self._directory))  # type: ignore[no-untyped-call]
-        registry.register(_OutboxCollector(outbox_size))
-        return generate_latest(registry)
+        requests = MultiProcessCollector(None, str(self._directory)).collect()  # type: ignore[no-untyped-call]
+        # A `Gauge` is unsuitable, because each worker would store a separate value.
+        outbox = GaugeMetricFamily(f"{_PREFIX}_outbox_waiting", "Changes not yet applied to ConfigDB", outbox_size)
+        return render_families([*requests, outbox])
 
     def _has_space_for(self, series: object) -> bool:
         """Return whether a combination of labels can be counted.
@@ -126,16 +126,3 @@ class RequestMetrics:
                 file.write(json.dumps(tenant_id) + "\n")
                 tenants.add(tenant_id)
             self._labeled_tenants = frozenset(tenants)
-
-
-class _OutboxCollector(Collector):
-    """Reports how many tenant changes are waiting to be applied to ConfigDB at scrape time.
-
-    A ``Gauge`` is unsuitable, because each worker would store a separate value.
-    """
-
-    def __init__(self, size: int) -> None:
-        self._size = size
-
-    def collect(self) -> Iterator[GaugeMetricFamily]:
-        yield GaugeMetricFamily(f"{_PREFIX}_outbox_waiting", "Changes not yet applied to ConfigDB", self._size)

@@ -6,7 +6,10 @@ is the environment's home tenant (the default owner of its data sources), or emp
 """
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+
+# The library reads environment variables when it loads, and few commands need it.
+lazy from prometheus_client import core, exposition
 
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.exit_codes import ExitCode
@@ -58,19 +61,21 @@ _EXTRA_LABELS = {"status": ("status",), "findings": ("kind",), "failed_value_inf
 
 def render_gauges(database: Database, clock: Clock) -> bytes:
     """Return all gauges in Prometheus's text format. Raises ``StateError`` if the database is unavailable."""
-    # Imported here because the library reads environment variables when it loads, and few commands need it.
-    from prometheus_client import core, exposition
-
     families: dict[str, core.GaugeMetricFamily] = {}
     for name, help_text in GAUGES.items():
         labels = ["environment", "tenant", *_EXTRA_LABELS.get(name, ())]
         families[name] = core.GaugeMetricFamily(f"configdb_sync_{name}", help_text, labels=labels)
     for name, labels, value in _iter_samples(database, clock):
         families[name].add_metric(labels, value)
+    return render_families(families.values())
+
+
+def render_families(families: Iterable[core.Metric]) -> bytes:
+    """Return metrics that have already been collected in Prometheus's text format."""
 
     class SnapshotCollector:
-        def collect(self) -> Iterator[core.GaugeMetricFamily]:
-            yield from families.values()
+        def collect(self) -> Iterable[core.Metric]:
+            return families
 
     return exposition.generate_latest(SnapshotCollector())
 
