@@ -117,10 +117,6 @@ class TenantsApplication:
         finally:
             CURRENT_REQUEST.reset(context_token)
 
-    @property
-    def _has_status_page(self) -> bool:
-        return self.context.history is not None and not self.public
-
     def _respond_to_request(
         self, environ: WSGIEnvironment, logged_request: LoggedRequest
     ) -> tuple[ApiResponse, Match | None]:
@@ -128,7 +124,7 @@ class TenantsApplication:
         match, is_page = None, False
         try:
             target = get_target(environ)
-            if self._has_status_page:
+            if not self.public:
                 pages.redirect_from_root(environ, target)
                 is_page = pages.is_page_target(target)
             match = ROUTER.match(target.segments)
@@ -204,9 +200,7 @@ class TenantsApplication:
     def _select_route(self, match: Match, method: str) -> Route:
         """Return this endpoint's route for a method. Raises ``HTTPError`` 404 or 405."""
         routes = {
-            route.method: route
-            for route in match.routes
-            if (route.is_public or not self.public) and (self._has_status_page or not route.is_page)
+            route.method: route for route in match.routes if not self.public or (route.is_public and not route.is_page)
         }
         if not routes:
             raise http_error(404, NOT_FOUND_MESSAGE)

@@ -11,7 +11,6 @@ from configdb_sync.tenant_service.metrics import RequestMetrics
 from configdb_sync.tenant_service.sign_in import SignIn
 from configdb_sync.tenants.outbox_worker import OutboxWorker
 from configdb_sync.tenants.parameters import PageLimits
-from configdb_sync.tenants.paths import ResourcePath
 from configdb_sync.tenants.registry import Registry
 from configdb_sync.tenants.results import DEFAULT_RETENTION_DAYS
 from configdb_sync.tenants.rows import MICROSECONDS_PER_DAY
@@ -32,22 +31,18 @@ class ApiLimits(PageLimits):
 class ServiceContext:
     """The dependencies of the request handlers.
 
-    If ``history`` is None, the status routes and the status page are disabled. If ``sign_in`` is None, the status page
-    does not require signing in, and is served only on loopback addresses. ``etags`` belongs to ``cache_etag``.
+    If ``sign_in`` is None, the status page does not require signing in, and is served only on loopback addresses.
+    ``etags`` belongs to ``cache_etag``.
     """
 
     registry: Registry
     documents: ServiceApi
     worker: OutboxWorker
     metrics: RequestMetrics
+    history: StatusHistory
     limits: ApiLimits = field(default_factory=ApiLimits)
     drivers: DriverChain | None = None
-    history: StatusHistory | None = None
     sign_in: SignIn | None = None
     probe: ConfigDBProbe = field(default_factory=ConfigDBProbe)
     etags: VersionedCache = field(default_factory=lambda: VersionedCache(_MAX_ETAGS))
     clock: Clock = field(default_factory=SystemClock)
-
-    def refresh_status(self, path: ResourcePath) -> bool:
-        """Update a resource's stored status. Return False if a status driver failed, so the status may be stale."""
-        return self.drivers is None or self.drivers.refresh(path)

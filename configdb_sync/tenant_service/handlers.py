@@ -63,7 +63,7 @@ def refresh_status(request: Request[Any], fields: str | None = None) -> bool:
     """
     if fields is not None and _STATUS_FIELDS.isdisjoint(fields.split(",")):
         return True
-    return request.context.refresh_status(request.resource)
+    return request.context.drivers is None or request.context.drivers.refresh(request.resource)
 
 
 def respond_with_row(
@@ -85,7 +85,7 @@ def read_tenant_page(request: Request[TenantListQuery]) -> TenantPage:
     """Return the requested page of tenants. A request for the first page updates the statuses for all pages."""
     limit = request.context.limits.select_page_size(request.query.limit)
     recoverable = request.query.recoverable == "true"
-    if request.context.drivers and request.context.history and request.query.marker is None:
+    if request.context.drivers and request.query.marker is None:
         publish_all_statuses(request.context.history)
     page = request.context.registry.list_tenants(request.query.marker, limit, recoverable=recoverable)
     return representations.build_tenant_page(page, limit, recoverable=recoverable)

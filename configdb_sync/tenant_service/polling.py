@@ -8,9 +8,7 @@ from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.infrastructure.web.responses import ApiResponse, HeaderLines
 from configdb_sync.operations.status.publisher import read_decision
 from configdb_sync.tenant_service.messages import respond_conditionally
-from configdb_sync.tenant_service.routing import Request
-
-type Handler = Callable[[Request[Any]], ApiResponse]
+from configdb_sync.tenant_service.routing import Handler, Request
 
 
 def cache_etag(*read_versions: Callable[[Request[Any]], object]) -> Callable[[Handler], Handler]:
@@ -60,7 +58,7 @@ def read_data_version(request: Request[Any]) -> object:
 
 def read_status(request: Request[Any]) -> object:
     """Return the status of the requested environment, which can change with the time alone."""
-    return request.context.history and read_decision(request.context.history, request.environment)
+    return read_decision(request.context.history, request.environment)
 
 
 def read_reader_map(request: Request[Any]) -> object:

@@ -100,6 +100,7 @@ class TenantService:
         # the workers are forked.
         self.create_admin_access()
         options.create_policy(session, options.admin_role)
+        # This also migrates the database once. Connections must not be inherited by the workers.
         with closing(session.open_registry(connections=1)) as registry:
             self.create_public_access(registry)
 
@@ -211,8 +212,6 @@ def run_tenant_service(
     check_listeners(options)
     if options.usage_log is not None:
         open_usage_log(options.usage_log)
-    # Migrate the database once. Connections must not be inherited by the workers.
-    open_registry(database_url, connections=1).close()
     addresses = {f"--{name}": address for name, address in options.listeners.items()}
 
     def check_and_announce(ports: list[int]) -> None:

@@ -5,6 +5,8 @@ from typing import Any
 from unittest.mock import Mock
 
 from configdb_sync.api.service import ServiceApi
+from configdb_sync.basics.common.clock import SystemClock
+from configdb_sync.operations.status.history import StatusHistory
 from configdb_sync.tenant_service.context import ServiceContext
 from configdb_sync.tenant_service.metrics import RequestMetrics
 from configdb_sync.tenants.outbox_worker import OutboxWorker
@@ -19,4 +21,5 @@ def create_context(registry: Registry, documents: ServiceApi | None = None, **fi
         )
         documents.pin_versions.return_value = documents
     metrics = Mock(spec=RequestMetrics, render=lambda **_: b"")
+    fields.setdefault("history", StatusHistory(registry.database, SystemClock()))
     return ServiceContext(registry, documents, Mock(spec=OutboxWorker), metrics, **fields)

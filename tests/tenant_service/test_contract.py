@@ -899,7 +899,7 @@ class TestAccessAndLists:
 
 def test_request_gives_500_if_the_wsgi_server_omits_the_raw_target() -> None:
     """A decoded path could name another tenant, so it must never be used."""
-    registry = Mock(spec=Registry)
+    registry = Mock(spec=Registry, database=None)
     application = TenantsApplication(
         create_context(registry), OpenAccess(), Policy(SystemClock(), build_default_rules())
     )

@@ -5,7 +5,6 @@ from typing import Any
 
 from msgspec import Struct
 
-from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.responses import ApiResponse
 from configdb_sync.operations.status.overview import list_uploaded_edits
 from configdb_sync.operations.status.parameters import (
@@ -29,7 +28,6 @@ from configdb_sync.operations.status.views import (
     runs,
 )
 from configdb_sync.operations.status.views.search import search_environment
-from configdb_sync.tenant_service.errors import NOT_FOUND_MESSAGE
 from configdb_sync.tenant_service.messages import respond_with_view
 from configdb_sync.tenant_service.polling import cache_etag, read_data_version, read_reader_map, read_status
 from configdb_sync.tenant_service.routing import Request
@@ -39,8 +37,6 @@ from configdb_sync.tenants.parameters import NumberedPageQuery, Query
 def open_status_reader(request: Request[Any]) -> StatusReader:
     """Return the status reader."""
     context = request.context
-    if context.history is None:
-        raise http_error(404, NOT_FOUND_MESSAGE)
     return StatusReader(context.registry, context.history, context.documents, context.drivers, context.limits)
 
 

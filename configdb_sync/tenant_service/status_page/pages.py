@@ -107,7 +107,7 @@ def enable_navigation(context: ServiceContext, environ: WSGIEnvironment, match: 
     If the request fails later, the error page shows the same menus.
     """
     name = None
-    if context.history is not None and match.environment is not None:
+    if match.environment is not None:
         name = context.history.runs.get_environment_name(match.environment)
     environ[_NAVIGATION_KEY] = build_navigation(match.environment, name)
 
