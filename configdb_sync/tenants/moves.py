@@ -116,8 +116,8 @@ def move(
     *,
     revisions: DataRevisions,
     max_listed: int,
-) -> int:
-    """Move the data sources under ``path`` to another tenant, and return how many were moved.
+) -> None:
+    """Move the data sources under ``path`` to another tenant.
 
     ``check_preconditions`` is called while both tenants are locked, and can raise an exception to cancel the move.
 
@@ -144,7 +144,6 @@ def move(
     audit_details = {"from": path.tenant, "to": destination_id, "data_sources": scope.counts.size}
     transaction.add_audit_entry(path.tenant, path.relative, "move", **audit_details)
     transaction.add_audit_entry(destination_id, path.relative, "arrive", **audit_details)
-    return scope.counts.size
 
 
 def _list_affected_holdings(connection: Connection, scope: _MoveScope) -> list[EnvironmentHolding]:
@@ -220,12 +219,8 @@ def _list_affected_resources(
         return [build_item(scope.resource)]
     if scope.counts.size > max_listed:
         return None
-    if scope.holding is None:
-        holdings = queries.list_holdings(connection, tenant.number, None, max_listed + 1).items
-    else:
-        holdings = [scope.holding]
     items: list[MoveItem] = []
-    for holding in holdings:
+    for holding in _list_affected_holdings(connection, scope):
         path = ResourcePath(tenant.id, holding.environment)
         items.append(MoveItem(path, holding.status, holding.home, is_busy=holding.is_busy))
         items += map(build_item, queries.list_resources(connection, holding.number, None, max_listed + 1).items)
@@ -269,9 +264,7 @@ def _move_holdings(
 
     If the destination already has a holding in one of the environments, the two holdings are merged.
     """
-    moved_counts = StatusCounts()
     for holding in holdings:
-        moved_counts += holding.counts
         target_holding = find_holding(transaction.connection, destination.number, holding.environment)
         if target_holding is None:
             _transfer_holding(transaction, source, holding, destination)
@@ -279,6 +272,7 @@ def _move_holdings(
             _merge_holding(transaction, source, holding, target_holding)
         transaction.add_outbox_entry(holding.environment)
     if holdings:
+        moved_counts = sum((holding.counts for holding in holdings), StatusCounts())
         transaction.add_counts(source, -moved_counts)
         transaction.add_counts(destination, moved_counts)
 

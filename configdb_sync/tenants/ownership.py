@@ -143,8 +143,8 @@ def set_status(
     expected_versions: Mapping[str, int] | None = None,
     *,
     decided_names: Collection[str] = (),
-) -> int:
-    """Store the status of data sources, update the status counters, and return the number of changes.
+) -> None:
+    """Store the status of data sources, and update the status counters.
 
     Data sources without an owner are skipped.
 
@@ -190,7 +190,6 @@ def set_status(
         if rows:
             transaction.connection.execute(statement, rows)
     _update_parents(transaction, changed_holdings, deltas_by_holding, locked_tenants, is_syncing=run_id is not None)
-    return len(status_changes)
 
 
 _SELECT_RESOURCES = sa.select(RESOURCES).where(_IN_ENVIRONMENT, RESOURCES.c.name.in_(sa.bindparam("names")))

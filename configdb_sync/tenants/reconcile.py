@@ -124,10 +124,9 @@ def _record_home_tenant(client: ConfigDBClient, owners: DesiredOwners, component
     )
     if bookkeeping_id is None or owners.home is None:
         return []
-    home = owners.home
     address = DocumentAddress(owners.environment, (), BOOKKEEPING_DATA_SOURCE, bookkeeping_id)
-    change = changes.update_document(client, address, lambda document: {**document, "tenant": home})
-    return [f"recorded {home!r} as the home tenant (the default owner)"] if change.changed_keys else []
+    change = changes.update_document(client, address, lambda document: {**document, "tenant": owners.home})
+    return [f"recorded {owners.home!r} as the home tenant (the default owner)"] if change.changed_keys else []
 
 
 def purge_definitions(

@@ -81,14 +81,14 @@ class Registry:
         destination_id: str,
         check_preconditions: Callable[[MovePreview], None] | None = None,
         revisions: DataRevisions | None = None,
-    ) -> int:
-        """Atomically move the resources at ``paths`` to another tenant. Return the number of data sources moved.
+    ) -> None:
+        """Atomically move the resources at ``paths`` to another tenant.
 
         See ``moves.move`` for ``check_preconditions`` and the errors.
         """
-        moved_count = self.write(
-            change,
-            lambda transaction: sum(
+
+        def move_all(transaction: RegistryTransaction) -> None:
+            for path in paths:
                 moves.move(
                     transaction,
                     path,
@@ -97,11 +97,9 @@ class Registry:
                     revisions=revisions or {},
                     max_listed=self._max_listed,
                 )
-                for path in paths
-            ),
-        )
+
+        self.write(change, move_all)
         failpoints.hit("tenant-moved")
-        return moved_count
 
     create = _wrap_transaction(lifecycle.create_tenant)
     put = _wrap_transaction(lifecycle.put_tenant)

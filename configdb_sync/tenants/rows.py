@@ -155,15 +155,7 @@ class Resource(StatusRow):
 def _parse_shared_columns(columns: Sequence[Any]) -> tuple[Status | None, str | None, int, int, int, int, bool]:
     """Return the fields of a ``StatusRow`` that follow its number."""
     status, details, version, tag, created_at, updated_at, set_by_driver = columns
-    return (
-        None if status is None else Status(status),
-        details,
-        version,
-        tag,
-        created_at,
-        updated_at,
-        bool(set_by_driver),
-    )
+    return None if status is None else Status(status), details, version, tag, created_at, updated_at, set_by_driver
 
 
 def parse_tenant(row: Sequence[Any]) -> Tenant:
@@ -175,7 +167,7 @@ def parse_tenant(row: Sequence[Any]) -> Tenant:
         *_parse_shared_columns(shared_columns),
         tenant_id,
         json.loads(metadata),
-        bool(updatable),
+        updatable,
         StatusCounts(size, active, build, error),
         deleted_at,
         purge_after,
@@ -187,7 +179,7 @@ def parse_holding(row: Sequence[Any]) -> EnvironmentHolding:
     """Convert a row of the ``tenant_holdings`` table to an ``EnvironmentHolding``."""
     number, tenant, environment, home, size, active, build, error, *shared_columns = row
     counts = StatusCounts(size, active, build, error)
-    return EnvironmentHolding(number, *_parse_shared_columns(shared_columns), tenant, environment, bool(home), counts)
+    return EnvironmentHolding(number, *_parse_shared_columns(shared_columns), tenant, environment, home, counts)
 
 
 def parse_resource(row: Sequence[Any]) -> Resource:

@@ -26,7 +26,7 @@ from configdb_sync.tenants.rows import (
     build_change_info,
     read_microseconds,
 )
-from configdb_sync.tenants.status import StatusUpdate, list_worse_statuses, select_worst, truncate_details
+from configdb_sync.tenants.status import list_worse_statuses, select_worst, truncate_details
 from configdb_sync.tenants.status_drivers import GuardedDriver, StatusContext, StatusDriver
 
 log = logging.getLogger(__name__)
@@ -152,24 +152,18 @@ class DriverChain:
                 )
             )
         results, is_fresh = self._poll_drivers(contexts, "data_source")
-        updates_by_environment: dict[int, dict[str, StatusUpdate]] = defaultdict(dict)
-        # Update only the rows that are unchanged since they were read, because a sync may have stored a newer status.
-        versions: dict[int, dict[str, int]] = defaultdict(dict)
-        decided_names: dict[int, set[str]] = defaultdict(set)
+        changes_by_environment = defaultdict(list)
         for resource, stored, result in zip(resources, contexts, results, strict=True):
-            if not result.is_set_by_driver:
-                decided_names[resource.environment].add(resource.name)
             if result.with_status(result.status, truncate_details(result.details)) != stored:
-                updates_by_environment[resource.environment][resource.name] = (result.status, result.details)
-                versions[resource.environment][resource.name] = resource.version
-        for environment, updates in updates_by_environment.items():
-            change = self._build_change_info()
+                changes_by_environment[resource.environment].append((resource, result))
+        for environment, changes in changes_by_environment.items():
             self._registry.set_status(
-                change,
+                self._build_change_info(),
                 environment,
-                updates,
-                expected_versions=versions[environment],
-                decided_names=decided_names[environment],
+                {resource.name: (result.status, result.details) for resource, result in changes},
+                # Update only the rows that are unchanged since they were read. A sync may have stored a newer status.
+                expected_versions={resource.name: resource.version for resource, _ in changes},
+                decided_names={resource.name for resource, result in changes if not result.is_set_by_driver},
             )
         return is_fresh
 

@@ -116,7 +116,6 @@ def open_usage_log(path: Path) -> None:
         raise SettingsError(
             f"cannot write the usage log {path}: {error.strerror}", hint="pass another file as `usage_log`"
         ) from None
-    handler.setFormatter(logging.Formatter("%(message)s"))
     _LOG.handlers[:] = [handler]
     _LOG.setLevel(logging.INFO)
     _LOG.propagate = False

@@ -147,7 +147,8 @@ def test_only_another_drivers_build_blocks_a_move(
     driver.flags.clear()
     monkeypatch.setitem(DECISIONS, "astute", (Status.BUILD, "waiting"))
     chain.refresh(TENANT)
-    assert registry.move(create_change_info(), [TENANT], "b") == 4
+    registry.move(create_change_info(), [TENANT], "b")
+    assert registry.get_tenant("b").counts.size == 4
 
 
 @pytest.mark.parametrize("path", [DATA_SOURCE, ENVIRONMENT], ids=lambda path: path.relative)
@@ -161,7 +162,8 @@ def test_waiting_change_does_not_hide_a_drivers_build_from_a_move(
         registry.move(create_change_info(), [TENANT], "b")
     driver.flags.clear()
     chain.refresh(TENANT)
-    assert registry.move(create_change_info(), [TENANT], "b") == 4
+    registry.move(create_change_info(), [TENANT], "b")
+    assert registry.get_tenant("b").counts.size == 4
 
 
 @pytest.mark.parametrize("path", [ENVIRONMENT, TENANT], ids=["environment", "tenant"])
@@ -207,4 +209,5 @@ def test_environment_that_a_driver_reports_as_build_cannot_be_moved(
     for path in (ENVIRONMENT, TENANT):
         with pytest.raises(ResourceBusyError):
             registry.move(create_change_info(), [path], "b")
-    assert registry.move(create_change_info(), [ResourcePath("a", 2)], "b") == 2
+    registry.move(create_change_info(), [ResourcePath("a", 2)], "b")
+    assert registry.get_tenant("b").counts.size == 2

@@ -76,7 +76,8 @@ def test_move_of_several_paths_is_atomic(registry: Registry) -> None:
     assert registry.count_outbox_entries() == 0
 
     registry.set_status(CHANGE_INFO, 7, {"busy": (Status.ACTIVE, None)})
-    assert registry.move(CHANGE_INFO, paths, "b") == 2
+    registry.move(CHANGE_INFO, paths, "b")
+    assert registry.get_tenant("b").counts.size == 2
     assert [registry.get_tenant(tenant_id).counts.size for tenant_id in "ab"] == [0, 2]
 
 
