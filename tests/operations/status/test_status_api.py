@@ -103,7 +103,7 @@ def test_matrix_is_cached_until_the_data_changes(
     first_result = get_matrix(reader, ENV, MatrixQuery())
     second_result = get_matrix(reader, ENV, MatrixQuery())
     assert spy.call_count == 1
-    assert second_result.view.nodes is first_result.view.nodes
+    assert list(map(id, second_result.view.nodes)) == list(map(id, first_result.view.nodes)), "the rows are reused"
     assert second_result.cache_version == first_result.cache_version
 
     def delete_problems(connection: sa.Connection) -> None:

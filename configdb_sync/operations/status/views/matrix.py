@@ -138,21 +138,14 @@ def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) ->
     limit = reader.limits.select_page_size(query.limit, reader.limits.max_page_size)
     is_fresh = reader.refresh_status(environment_id)
     files = read_files(reader, environment_id)
-
-    def select_page() -> tuple[list[MatrixRow], str | None]:
-        rows = [
-            row
-            for row in files.rows.values()
-            if any_field_contains([row.node, row.fqdn, row.name, *row.roles], query.node)
-            if query.status is None or query.status in {name or "null" for name in row.statuses}
-            if query.state is None or query.state in files.node_states[row.node]
-        ]
-        page = paginate(rows, query.marker, limit, lambda row: row.node)
-        return list(page.items), page.marker
-
-    nodes, next_marker = reader.history.cache.get_or_compute(
-        ("nodes", environment_id, limit, query), files.cache_version, select_page
-    )
+    rows = [
+        row
+        for row in files.rows.values()
+        if any_field_contains([row.node, row.fqdn, row.name, *row.roles], query.node)
+        if query.status is None or query.status in {name or "null" for name in row.statuses}
+        if query.state is None or query.state in files.node_states[row.node]
+    ]
+    page = paginate(rows, query.marker, limit, lambda row: row.node)
     edited_ids = {edit.node for edit in overview.list_uploaded_edits(reader.history.findings, environment_id)}
     view = MatrixView(
         environment=environment_id,
@@ -164,8 +157,8 @@ def get_matrix(reader: StatusReader, environment_id: int, query: MatrixQuery) ->
         edited_nodes=[node_id for node_id in files.node_states if node_id in edited_ids],
         last_run=read_last_runs(reader, [environment_id]).get(environment_id),
         data_sources=[_build_matrix_column(name, files.owners.get(name)) for name in files.data_sources],
-        nodes=nodes,
-        nodes_next=build_next_page_url(environment_id, "matrix", query, next_marker),
+        nodes=list(page.items),
+        nodes_next=build_next_page_url(environment_id, "matrix", query, page.marker),
     )
     return MatrixResult(view, is_fresh and files.is_fresh, (files.cache_version, limit, query))
 
