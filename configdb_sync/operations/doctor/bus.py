@@ -69,17 +69,11 @@ def check_nodes(
         BusError: The message bus failed.
     """
     replying_ids = bus.discover(timeout=discovery_timeout, expected=expected_ids or ())
-    tested_ids = [
-        node_id
-        for node_id in replying_ids
-        if node_id != MASTER_IDENTITY
-        and is_printable_name(node_id)
-        and (expected_ids is None or node_id in expected_ids)
-    ]
-    timeout = min(agent_timeout, _MAX_AGENT_TIMEOUT_SECONDS)
-    agent_checks = check_over_bus(bus, tested_ids, timeout=timeout, now=lambda: clock.now().timestamp())
     # All environments share the bus, so the nodes of other environments reply to the ping too.
     listed_ids = [node_id for node_id in replying_ids if expected_ids is None or node_id in expected_ids]
+    tested_ids = [node_id for node_id in listed_ids if node_id != MASTER_IDENTITY and is_printable_name(node_id)]
+    timeout = min(agent_timeout, _MAX_AGENT_TIMEOUT_SECONDS)
+    agent_checks = check_over_bus(bus, tested_ids, timeout=timeout, now=lambda: clock.now().timestamp())
     health_by_id = {node_id: NodeHealth(escape_name(node_id), "not-checked") for node_id in listed_ids}
     health_by_id |= {check.node_id: _build_node_health(check, statuses_by_node_id) for check in agent_checks}
     for node_id in expected_ids or ():

@@ -60,7 +60,7 @@ _MAX_CHANGE_LINES = 20
 _MAX_LINE_LENGTH = 200
 
 
-def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> list[Finding]:
+def collect_plan_findings(plan: Plan, key_states: Sequence[KeyState] = ()) -> list[Finding]:
     """Return the findings for the problems in a sync plan.
 
     These cover pending files, drifted files, failures, and changes that wait for the operator, such as withheld
@@ -68,7 +68,6 @@ def collect_plan_findings(plan: Plan, key_states: Iterable[KeyState] = ()) -> li
     """
     undecided = find_undecided(plan.environment, plan.nodes, plan.unsafe_digest)
     failed = find_failed(plan.environment, {node.node: node.problems for node in plan.nodes})
-    key_states = list(key_states)
     edited_keys = find_edited_overrides(plan, key_states)
     return [*_find_pending(plan, key_states, edited_keys), *_find_drifted(plan, edited_keys), *undecided, *failed]
 

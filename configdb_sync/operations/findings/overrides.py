@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from configdb_sync.basics.common.names import format_level_path
-from configdb_sync.basics.common.wording import format_names
+from configdb_sync.basics.common.wording import format_node_ids
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.core.inventory.nodes import Node
 from configdb_sync.core.overrides.model.holds import HoldSummary
@@ -123,9 +123,8 @@ class OverrideFindings:
             if override.scope.kind != "level" or not any(
                 _was_examined_for_override(node, override) for node in other_nodes
             ):
-                noun = "node" if len(messages_by_node) == 1 else "nodes"
                 first_message = next(iter(messages_by_node.values()))
-                text = f"{noun} {format_names(messages_by_node)}: {first_message}"
+                text = f"{format_node_ids(list(messages_by_node))}: {first_message}"
                 if kind is FindingKind.OVERRIDE_WITHOUT_EFFECT:
                     text += "; change or remove the override"
                 yield self._build_finding(kind, text, override, count=len(messages_by_node))

@@ -40,9 +40,8 @@ def list_findings(
     With ``by_cause``, findings that have the same cause count as one item and are never split across pages. A
     problem that affects a thousand nodes then does not push the other findings off the first page.
     """
-    owners = reader.registry.read_owners(environment_id)
     last_round = reader.history.findings.read_rounds().get(environment_id)
-    if not owners and last_round is None:
+    if last_round is None:
         reader.check_environment_exists(environment_id)
     findings = _filter_findings(reader.history.findings.list_open(environment_id), query.text)
     limit = reader.limits.select_page_size(query.limit)

@@ -1,6 +1,6 @@
 """The search for an environment's nodes and keys."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import Json
@@ -51,17 +51,15 @@ def search_environment(reader: StatusReader, environment_id: int, query: FindQue
             query.text,
         )
     result: SearchResult[KeyMatch] = SearchResult(())
-    notes: Sequence[str] = ()
     # Skip the key search if the query is a host name, because the search reads every node's documents.
     is_host_name = any(query.text in {node.fqdn, (node.fqdn or "").partition(".")[0]} for node in nodes)
     if (query.text or query.value) and not is_host_name:
         try:
             result = reader.documents.find(environment_id, parse_pattern(query.text or "*", query.value))
-            notes = result.notes
         except NotFoundError:
             pass
         except SettingsError as error:
-            notes = [f"The keys were not searched: {error.message}."]
+            result = SearchResult((), (f"The keys were not searched: {error.message}.",))
     matches = [
         KeyMatchItem(data_source=match.data_source, key=list(match.path), value=match.value, nodes=list(match.nodes))
         for match in result.matches
@@ -79,7 +77,7 @@ def search_environment(reader: StatusReader, environment_id: int, query: FindQue
         key_count=len(matches),
         keys=list(page.items),
         keys_next=build_next_page_url(environment_id, "search", query, page.marker),
-        notes=[add_environment(note, environment_id) for note in notes],
+        notes=[add_environment(note, environment_id) for note in result.notes],
     )
 
 
