@@ -1,7 +1,7 @@
 """List and compare the stored versions of a raw document, including versions written by other tools."""
 
-from dataclasses import dataclass, field
-from functools import cached_property
+from dataclasses import dataclass
+from functools import cache, cached_property
 
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.truth import NoTruthValue
@@ -36,7 +36,6 @@ class DocumentVersions:
     view: OverrideView
     address: DocumentAddress
     kind: str
-    _contents_by_number: dict[int, dict[str, Json]] = field(default_factory=lambda: {0: {}}, repr=False)
 
     @cached_property
     def versions(self) -> list[DocumentVersion]:
@@ -49,8 +48,9 @@ class DocumentVersions:
         if old is None:
             old = next((version.number for version in self.versions if version.number < new), 0)
         masker = self.view.load_masker(self.view.read_rules(), self.address.levels)
-        masker = masker.with_keys_of_copies(self._read_content(self.versions[0].number))
-        changes = diff.diff_documents(self._read_content(old), self._read_content(new), masker)
+        read = cache(self._read_content)
+        masker = masker.with_keys_of_copies(read(self.versions[0].number))
+        changes = diff.diff_documents(read(old), read(new), masker)
         return VersionDiff(self.address, self.kind, old, new, changes)
 
     def _find_version(self, number: int | None) -> DocumentVersion:
@@ -65,8 +65,6 @@ class DocumentVersions:
         )
 
     def _read_content(self, number: int) -> dict[str, Json]:
-        if number not in self._contents_by_number:
-            self._contents_by_number[number] = read_version(
-                self.view.storage.client, self.address, self.kind, self._find_version(number).number
-            )
-        return self._contents_by_number[number]
+        if number == 0:
+            return {}
+        return read_version(self.view.storage.client, self.address, self.kind, self._find_version(number).number)

@@ -1,5 +1,6 @@
 """Search an environment's stored values and overrides, to show at which levels a key is set."""
 
+from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
@@ -23,20 +24,12 @@ class StoredKey:
 
 def find_stored_keys(stored: Iterable[StoredData], search: Search) -> list[StoredKey]:
     """Return the matching keys in stored data. The entries for each key are ordered from the environment level down."""
-    return _group_equal_values_by_depth(
-        StoredKey(data.data_source, path, data.place.value, value, (data.levels,))
-        for data in stored
-        for path, value in search.find_matches((data.data_source, data.place), data.document)
-    )
-
-
-def _group_equal_values_by_depth(stored_keys: Iterable[StoredKey]) -> list[StoredKey]:
-    """Combine entries that have the same key, kind and value at different levels of the same depth."""
-    groups: dict[tuple[str, KeyPath, int, int, str], list[StoredKey]] = {}
-    for stored_key in stored_keys:
-        depth, rank = len(stored_key.levels[0]), list(Place).index(Place(stored_key.kind))
-        group_key = (stored_key.data_source, stored_key.path, depth, rank, dumps_canonical(stored_key.value))
-        groups.setdefault(group_key, []).append(stored_key)
+    # Combine the entries that have the same key, kind and value at different levels of the same depth.
+    groups: dict[tuple[str, KeyPath, int, int, str], list[StoredKey]] = defaultdict(list)
+    for data in stored:
+        for path, value in search.find_matches((data.data_source, data.place), data.document):
+            group_key = data.data_source, path, len(data.levels), list(Place).index(data.place), dumps_canonical(value)
+            groups[group_key].append(StoredKey(data.data_source, path, data.place.value, value, (data.levels,)))
     sorted_keys = sorted(groups, key=lambda group_key: group_key[:-1])  # Sort by everything except the value.
     sorted_groups = (groups[group_key] for group_key in sorted_keys)
     return [

@@ -214,15 +214,12 @@ class StoredNodes:
         """Compare the values that occur in this environment and in another."""
         first_documents, masker = self._read_documents(key, self.base_masker)
         second_documents, masker = other._read_documents(key, masker)
-        env_documents = first_documents, second_documents
+        env_documents = [first_documents, second_documents]
         if key is not None and not any(comparison.compare_key(documents, key) for documents in env_documents):
             raise build_missing_key_error("no node has the key", key, self.iter_settings())
         notes = [*self.notes, *other.notes]
         if comparison.has_mixed_layouts(*env_documents):
-            env_documents = (
-                comparison.convert_to_fuel9_layout(env_documents[0]),
-                comparison.convert_to_fuel9_layout(env_documents[1]),
-            )
+            env_documents = list(map(comparison.convert_to_fuel9_layout, env_documents))
             notes.append(
                 "Fuel 9 and 10 use different files. For this comparison, Fuel 10's data sources 'cluster' and 'node'"
                 " are merged and shown as 'astute'."
