@@ -101,6 +101,12 @@ class TestReinstallation:
         assert fuel.deploy(batch=2).deployed_ids == ("2", "3", "4")
         assert NOVA in fuel.get_node(2).processes
 
+    def test_offline_node_keeps_its_unfinished_batch(self, fuel: FuelCloud) -> None:
+        fuel.nailgun.get_node("2").update(online=False)
+        assert fuel.cloud.cli("sync", "--stage", "pre").code == ExitCode.OK
+        fuel.nailgun.get_node("2").update(online=True)
+        assert "was interrupted" in fuel.cloud.cli("deploy", "--dry-run").out
+
 
 class TestResetSeenByDeploy:
     def test_ends_outages_and_unfinished_attempts(self, computes: MemoryCloud) -> None:
