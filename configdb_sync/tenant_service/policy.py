@@ -1,11 +1,11 @@
 """List the routes that each policy rule protects, and authenticate users by tenant token."""
 
-from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from oslo_policy.policy import DocumentedRuleDefault, Operation, RuleDefault
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.configdb.server import routes as configdb_routes
 from configdb_sync.infrastructure.policy.rules import SECRETS_RULE, build_default_rules
 from configdb_sync.infrastructure.web.access import Caller, check_token
@@ -34,9 +34,7 @@ def _iter_guarded_operations() -> Iterator[tuple[str | None, Operation]]:
 
 def list_rules() -> list[RuleDefault]:
     """Return the default rules with the routes that they guard. This is the entry point for oslo.policy's tools."""
-    operations_by_rule = defaultdict(list)
-    for rule_name, operation in _iter_guarded_operations():
-        operations_by_rule[rule_name].append(operation)
+    operations_by_rule = group_pairs(_iter_guarded_operations())
     return [
         DocumentedRuleDefault(rule.name, rule.check, rule.description, operations_by_rule[rule.name])
         if rule.name in operations_by_rule

@@ -8,6 +8,7 @@ from typing import Any, get_args
 from werkzeug.exceptions import NotFound
 from werkzeug.routing import BaseConverter, Map, Rule, ValidationError
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.infrastructure.web.access import Caller
 from configdb_sync.infrastructure.web.errors import http_error
 from configdb_sync.infrastructure.web.requests import Environ, Preconditions
@@ -156,9 +157,7 @@ class Router:
 
     def __init__(self, routes: Iterable[Route]) -> None:
         self.routes = tuple(routes)
-        self._routes_by_template: dict[str, list[Route]] = {}
-        for route in self.routes:
-            self._routes_by_template.setdefault(route.path, []).append(route)
+        self._routes_by_template = group_pairs((route.path, route) for route in self.routes)
         # Match on the path only, so that a request with an unsupported method is still attributed to its tenant.
         self._adapter = Map(
             [Rule(_to_werkzeug_rule(template), endpoint=template) for template in self._routes_by_template],

@@ -5,13 +5,13 @@ transaction.
 """
 
 import json
-from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping
 
 import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import from_microseconds
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.infrastructure.store.tenant_schema import AUDIT, FORMER_HOMES, HOLDINGS, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import (
     ConcurrentPurgeError,
@@ -283,9 +283,7 @@ def purge_tenant(transaction: RegistryTransaction, tenant_id: str) -> bool:
         .where(is_owned, RESOURCES.c.definition.is_not(None))
         .order_by(RESOURCES.c.environment, RESOURCES.c.definition)
     )
-    definitions_by_environment: dict[int, list[tuple[int, str]]] = defaultdict(list)
-    for row in rows:
-        definitions_by_environment[row.environment].append((row.definition, row.name))
+    definitions_by_environment = group_pairs((row.environment, (row.definition, row.name)) for row in rows)
     for environment, definitions in definitions_by_environment.items():
         transaction.add_outbox_entry(environment, PURGE, {"tenant": tenant_id, "definitions": definitions})
     owned_resources = sa.select(RESOURCES.c.number).where(is_owned)

@@ -22,6 +22,7 @@ import msgspec
 from cachetools import LRUCache, cached
 
 from configdb_sync.basics.common import jsonvalues
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, Serializable, is_json_equal
 
 _MAX_CACHE_BYTES = 16 << 20
@@ -67,9 +68,7 @@ class BlockReader[T]:
     def iter_blocks(self, series: Hashable, text: str) -> Iterator[tuple[str, T]]:
         """Yield each key of an object with its converted block. Raises ``ValueError`` like ``jsonvalues.loads``."""
         earlier_blocks, _ = self._cache.get(series, ([], 0))
-        versions_by_key: dict[str, list[tuple[T, str]]] = defaultdict(list)
-        for key, converted, block_text in earlier_blocks:
-            versions_by_key[key].append((converted, block_text))
+        versions_by_key = group_pairs((key, (converted, block_text)) for key, converted, block_text in earlier_blocks)
         blocks: list[tuple[str, T, str]] = []
         for key, block, block_text in jsonvalues.iter_members(text, versions_by_key):
             converted = block

@@ -1,9 +1,9 @@
 """Shared helpers that format counts, names, node lists and problems for output."""
 
-from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.errors import ConfigDBSyncError
 
 _MAX_NAMED_FILES = 3
@@ -32,17 +32,13 @@ def group_by_line(node_lines: Iterable[tuple[str, str]]) -> list[str]:
 
     For example, the pairs ``("1", "offline")`` and ``("2", "offline")`` become the line ``offline (nodes 1, 2)``.
     """
-    node_ids_by_line = defaultdict(list)
-    for node_id, line in dict.fromkeys(node_lines):
-        node_ids_by_line[line].append(node_id)
+    node_ids_by_line = group_pairs((line, node_id) for node_id, line in dict.fromkeys(node_lines))
     return append_node_ids(node_ids_by_line)
 
 
 def format_problems(problems: Iterable[ConfigDBSyncError]) -> list[str]:
     """Group problems by cause, and return one line per cause that lists the affected nodes and files."""
-    problems_by_cause = defaultdict(list)
-    for problem in problems:
-        problems_by_cause[problem.cause_id].append(problem)
+    problems_by_cause = group_pairs((problem.cause_id, problem) for problem in problems)
     return [_format_cause(group) if group[1:] else str(group[0]) for group in problems_by_cause.values()]
 
 

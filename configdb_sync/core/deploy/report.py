@@ -1,10 +1,10 @@
 """The result of a rollout, including its errors and exit code. This module performs no I/O."""
 
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
@@ -114,11 +114,7 @@ class TransactionResult:
 
     def group_nodes(self, *statuses: TaskStatus) -> dict[str, list[str]]:
         """Map each task name to the nodes on which the task has one of the given statuses."""
-        node_ids_by_task = defaultdict(list)
-        for result in self.tasks:
-            if result.status in statuses:
-                node_ids_by_task[result.task].append(result.node)
-        return dict(node_ids_by_task)
+        return dict(group_pairs((result.task, result.node) for result in self.tasks if result.status in statuses))
 
     def find_failed_tasks(self, offline_ids: Collection[str] = ()) -> dict[str, str]:
         """Map the ID of each failed node to the name of a task that failed on it.

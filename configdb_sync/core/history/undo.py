@@ -1,10 +1,10 @@
 """Undo a change from the history, and record the undo as a new history entry."""
 
-from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.configdb.client.changes import iter_version_contents
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -115,10 +115,7 @@ def group_blocks_by_document(
     documents: RawDocuments, blocks: Iterable[BlockChange]
 ) -> dict[tuple[DocumentAddress, str], list[BlockChange]]:
     """Group changed blocks by their document's address and kind (values or overrides)."""
-    groups = defaultdict(list)
-    for block in blocks:
-        groups[documents.locate(block.levels, block.data_source), block.kind].append(block)
-    return groups
+    return group_pairs(((documents.locate(block.levels, block.data_source), block.kind), block) for block in blocks)
 
 
 def find_blocks_by_digest(

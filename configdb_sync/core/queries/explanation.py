@@ -12,6 +12,7 @@ from enum import StrEnum
 import msgspec
 from msgspec import UNSET
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import Document, Json, dumps, is_json_equal
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import LevelPath, format_level_path
@@ -140,10 +141,7 @@ class Explanation(KeyedOutput, frozen=True, forbid_unknown_fields=True):
 
     def group_readers(self) -> dict[MergeStrategy, list[str]]:
         """Return the tasks that may read the key, grouped by the merge behavior they use."""
-        tasks_by_merge: dict[MergeStrategy, list[str]] = {}
-        for reader in self.readers or ():
-            tasks_by_merge.setdefault(reader.merge, []).append(reader.task)
-        return tasks_by_merge
+        return dict(group_pairs((reader.merge, reader.task) for reader in self.readers or ()))
 
 
 def look_up(settings: NodeSettings, path: KeyPath, merge: MergeStrategy) -> HieraResult:

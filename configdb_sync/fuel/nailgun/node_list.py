@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nailgun.model import MASTER_UID, NailgunNode
 
@@ -87,11 +88,7 @@ class NailgunNodeList:
 
     @cached_property
     def _by_fqdn(self) -> Mapping[str, Sequence[NailgunNode]]:
-        nodes_by_fqdn: dict[str, list[NailgunNode]] = {}
-        for node in self.nodes:
-            if node.fqdn is not None:
-                nodes_by_fqdn.setdefault(node.fqdn.lower(), []).append(node)
-        return nodes_by_fqdn
+        return dict(group_pairs((node.fqdn.lower(), node) for node in self.nodes if node.fqdn is not None))
 
     @property
     def statuses(self) -> Mapping[str, str]:

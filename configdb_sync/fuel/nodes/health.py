@@ -16,6 +16,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.wording import format_names, sanitize_line
 from configdb_sync.basics.hiera.option_files import KNOWN_PROGRAMS
 from configdb_sync.errors import NodeError
@@ -252,10 +253,7 @@ def list_apache_programs(lines: list[str]) -> set[str]:
 
 
 def _group_numbers(lines: list[str]) -> dict[str, list[int]]:
-    numbers = defaultdict(list)
-    for match in match_lines(_NUMBER_AND_NAME, lines):
-        numbers[match["name"]].append(int(match["number"]))
-    return numbers
+    return group_pairs((match["name"], int(match["number"])) for match in match_lines(_NUMBER_AND_NAME, lines))
 
 
 def _parse_init(lines: list[str]) -> HealthSample:

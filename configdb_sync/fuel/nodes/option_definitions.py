@@ -8,6 +8,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.errors import NodeError
 from configdb_sync.fuel.nodes.remote.programs import parse_reply
@@ -82,10 +83,7 @@ class RejectedLine(msgspec.Struct, frozen=True):
 
 
 def _group_by_type(queries: Sequence[OptionQuery]) -> dict[str, list[OptionQuery]]:
-    groups: dict[str, list[OptionQuery]] = {}
-    for query in queries:
-        groups.setdefault(query.resource_type, []).append(query)
-    return groups
+    return dict(group_pairs((query.resource_type, query) for query in queries))
 
 
 def build_describe_upload(queries: Sequence[OptionQuery]) -> dict[str, list[tuple[str, tuple[str, ...]]]]:

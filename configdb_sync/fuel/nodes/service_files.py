@@ -4,12 +4,12 @@ The ``read_files.py`` and ``edit_files.py`` scripts handle the requests. A *titl
 ``SECTION/OPTION`` form. This module performs no I/O.
 """
 
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from typing import Annotated, Any
 
 import msgspec
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.hiera.option_files import OPTION_FILES
 from configdb_sync.fuel.nodes.remote.programs import build_node_layout
 
@@ -129,10 +129,7 @@ class ServiceFile(msgspec.Struct, frozen=True):
 
 def group_titles(options: Iterable[OptionName]) -> dict[str, list[str]]:
     """Group ``SECTION/OPTION`` names by Puppet resource type, such as ``nova_config``."""
-    titles = defaultdict(list)
-    for resource_type, title in sorted(options):
-        titles[resource_type].append(title)
-    return dict(titles)
+    return dict(group_pairs(sorted(options)))
 
 
 def build_request(titles: Mapping[str, Collection[str]]) -> dict[str, Any]:

@@ -6,11 +6,11 @@ For example, syncing one node does not resolve the findings of other nodes.
 Functions that take a store or a run raise ``StateError`` if the state database is unavailable.
 """
 
-from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import cache
 
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.optional_steps import Step, describe_failures
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.common.wording import describe_outage
@@ -222,9 +222,7 @@ def record_option_edits(store: FindingStore, environment_id: int, edits: Iterabl
     There are two causes: the option was changed in the service's configuration file, or a deployment started the
     service before it had finished writing that file. ``record_deployments`` later resolves these findings.
     """
-    edits_by_key = defaultdict(list)
-    for edit in edits:
-        edits_by_key[edit.node_id, format_key(edit.entry.key)].append(edit)
+    edits_by_key = group_pairs(((edit.node_id, format_key(edit.entry.key)), edit) for edit in edits)
     findings = []
     for (node_id, key), key_edits in edits_by_key.items():
         options = abbreviate_names(str(edit.option) for edit in key_edits)

@@ -11,6 +11,7 @@ from itertools import accumulate
 import msgspec
 
 from configdb_sync.basics.common import formats
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import Document, Json, dumps
 from configdb_sync.basics.common.names import LevelPath
 from configdb_sync.basics.common.redaction import describe_validation_error
@@ -118,11 +119,7 @@ class RuleSet:
 
     @cached_property
     def _rules_by_level(self) -> Mapping[LevelPath, Sequence[Rule]]:
-        rules = defaultdict(list)
-        for rule in self.rules:
-            if rule.scope.is_level:
-                rules[rule.scope.levels[-1:]].append(rule)
-        return rules
+        return group_pairs((rule.scope.levels[-1:], rule) for rule in self.rules if rule.scope.is_level)
 
     def list_raw_rules(self, levels: LevelPath) -> Sequence[Rule]:
         """Return the rules that come from the raw documents at exactly this level."""

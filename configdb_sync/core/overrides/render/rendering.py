@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache, cached_property
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
@@ -683,7 +684,4 @@ def _is_already_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
 
 
 def _group_by_top_level_key(rules: Iterable[Rule]) -> dict[str, list[Rule]]:
-    groups: dict[str, list[Rule]] = {}
-    for rule in rules:
-        groups.setdefault(rule.key[0], []).append(rule)
-    return groups
+    return dict(group_pairs((rule.key[0], rule) for rule in rules))

@@ -8,6 +8,7 @@ from typing import Literal
 
 import msgspec
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import ABSENT, Json, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.truth import NoTruthValue
@@ -120,10 +121,7 @@ class OverrideStatus:
 
     def group_nodes(self) -> dict[NodeState, list[str]]:
         """Return the node IDs for each state."""
-        node_ids_by_state: dict[NodeState, list[str]] = {}
-        for node_id, state in self.nodes.items():
-            node_ids_by_state.setdefault(state, []).append(node_id)
-        return node_ids_by_state
+        return dict(group_pairs((state, node_id) for node_id, state in self.nodes.items()))
 
     def to_output(self) -> OverrideOutput:
         """Return the status as it appears in JSON output."""

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from itertools import product
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import ABSENT, find_changed_paths, is_json_equal
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.common.wording import format_names, format_node_ids
@@ -127,10 +128,7 @@ def format_warnings(warnings: Mapping[OverrideWarning, Iterable[str]]) -> list[s
 
 def _summarize_globals_warnings(warnings: Iterable[OverrideWarning]) -> dict[OverrideWarning, str]:
     """Return a shared message for the warnings that ask for the ``globals`` task and differ only in their cause."""
-    groups = defaultdict(list)
-    for warning in warnings:
-        if warning.advice:
-            groups[warning.kind, warning.advice].append(warning)
+    groups = group_pairs(((warning.kind, warning.advice), warning) for warning in warnings if warning.advice)
     summaries: dict[OverrideWarning, str] = {}
     for (kind, advice), group in groups.items():
         keys = list(dict.fromkeys(format_key(warning.key) for warning in group))

@@ -1,12 +1,12 @@
 """Record and query the deployment state of an environment's overridden keys."""
 
-from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 
 from msgspec.structs import replace
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -137,9 +137,7 @@ class DeploymentTracker:
         ``missing_ids``, the nodes that the last full sync did not find. ``now`` is the time that the states were
         computed for.
         """
-        states_by_node = defaultdict(list)
-        for entry in states:
-            states_by_node[entry.node].append(entry)
+        states_by_node = group_pairs((entry.node, entry) for entry in states)
 
         def update(node_id: str, node: TrackedNode) -> TrackedNode:
             later_expiries = frozenset(entry for entry in node.expiries if entry.time > now)

@@ -1,9 +1,9 @@
 """Format a plan's changes, notes and warnings. The text and Markdown renderers share these functions."""
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.wording import format_count, sanitize_line
 from configdb_sync.basics.hiera.keys import format_printable_key
 from configdb_sync.core.overrides.options.service_options import describe_ensure_change
@@ -79,10 +79,7 @@ def collect_notes(plan: NodePlan) -> list[str]:
 
 def find_shared_notes(plans: Iterable[NodePlan], min_nodes: int = 2) -> dict[str, list[str]]:
     """Find the notes that occur on at least ``min_nodes`` nodes, and return the node IDs for each note."""
-    node_ids_by_note: dict[str, list[str]] = defaultdict(list)
-    for plan in plans:
-        for note in dict.fromkeys(collect_notes(plan)):
-            node_ids_by_note[note].append(plan.node)
+    node_ids_by_note = group_pairs((note, plan.node) for plan in plans for note in dict.fromkeys(collect_notes(plan)))
     return {note: node_ids for note, node_ids in node_ids_by_note.items() if len(node_ids) >= min_nodes}
 
 
@@ -91,10 +88,7 @@ def format_warnings(plans: Iterable[NodePlan], environment_warnings: Iterable[Ov
 
     Warnings about nodes come first and include the node IDs. Warnings about the environment follow.
     """
-    node_ids = defaultdict(list)
-    for plan in plans:
-        for warning in plan.warnings:
-            node_ids[warning].append(plan.node)
+    node_ids = group_pairs((warning, plan.node) for plan in plans for warning in plan.warnings)
     return [*warnings.format_warnings(node_ids), *(warning.message for warning in environment_warnings)]
 
 

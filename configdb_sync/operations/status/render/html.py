@@ -9,7 +9,6 @@ import hashlib
 import json
 import re
 import shlex
-from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from datetime import UTC, datetime
 from functools import cache, lru_cache
@@ -20,6 +19,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
 from msgspec import UNSET
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.names import parse_level_path
 from configdb_sync.basics.common.package import __version__
@@ -195,9 +195,7 @@ def format_state(state: str, deployments: Iterable[DeploymentState | None] = ())
 
 def group_by_cause(problems: Iterable[ProblemOutput]) -> list[list[ProblemOutput]]:
     """Group the problems that differ only in where they occurred."""
-    problems_by_cause = defaultdict(list)
-    for problem in problems:
-        problems_by_cause[problem.cause or problem.message].append(problem)
+    problems_by_cause = group_pairs((problem.cause or problem.message, problem) for problem in problems)
     return list(problems_by_cause.values())
 
 
