@@ -7,6 +7,8 @@ one of them.
 import dataclasses
 import errno
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Self
 
@@ -102,6 +104,17 @@ class ConfigDBSyncError(Exception):
         context = ", ".join(context_phrases)
         text = f"{context}: {self.message}" if context else self.message
         return f"{text} ({self.hint})" if self.hint else text
+
+    @classmethod
+    @contextmanager
+    def wrap(
+        cls, caught: type[Exception] | tuple[type[Exception], ...], problem: str, *, hint: str | None = None
+    ) -> Iterator[None]:
+        """Raise this error instead of a ``caught`` one in the ``with`` block, with its reason after ``problem``."""
+        try:
+            yield
+        except caught as error:
+            raise cls(f"{problem}: {getattr(error, 'strerror', None) or error}", hint=hint) from None
 
     @classmethod
     def get_kind(cls) -> str:

@@ -332,10 +332,8 @@ def write_output_file(path: Path, text: str, flag: str, *, mode: int = 0o600) ->
 
     Raises ``SettingsError`` on failure. The error mentions ``flag``, the option that specified the path.
     """
-    try:
+    with SettingsError.wrap(OSError, f"cannot write {path}", hint=f"give another file with {flag}"):
         write_file_atomically(path.absolute(), text, mode)
-    except OSError as error:
-        raise SettingsError(f"cannot write {path}: {error.strerror}", hint=f"give another file with {flag}") from error
 
 
 def check_bare_key(text: str) -> str:

@@ -108,14 +108,10 @@ def open_usage_log(path: Path) -> None:
     Raises ``SettingsError`` if the file cannot be written, or if another user could make ``path`` point to a different
     file.
     """
-    try:
+    with SettingsError.wrap(OSError, f"cannot write the usage log {path}", hint="pass another file as `usage_log`"):
         if risk := find_path_risk(path.absolute()):
             raise SettingsError(f"the usage log {path} is unsafe: {risk}", hint="choose another directory")
         handler = _PrivateFileHandler(path, encoding="utf-8")
-    except OSError as error:
-        raise SettingsError(
-            f"cannot write the usage log {path}: {error.strerror}", hint="pass another file as `usage_log`"
-        ) from None
     _LOG.handlers[:] = [handler]
     _LOG.setLevel(logging.INFO)
     _LOG.propagate = False

@@ -341,12 +341,11 @@ def load_bus_settings(settings: Settings) -> BusSettings:
     identity = re.sub(r"[^A-Za-z0-9_.-]", "-", socket.gethostname())[:200] or "localhost"
     bus_settings = read_config(settings.mco_config, os.environ, identity=identity, uid=os.getuid(), limits=limits)
     for pool_number, host in enumerate(bus_settings.hosts, 1):
-        try:
+        with SettingsError.wrap(
+            OSError,
+            f"{settings.mco_config}: plugin.rabbitmq.pool.{pool_number}.ssl",
+            hint="check this setting and the file that it refers to",
+        ):
             if host.tls is not None:
                 transport.create_tls_context(host.tls)
-        except OSError as error:
-            raise SettingsError(
-                f"{settings.mco_config}: plugin.rabbitmq.pool.{pool_number}.ssl: {error}",
-                hint="check this setting and the file that it refers to",
-            ) from None
     return bus_settings

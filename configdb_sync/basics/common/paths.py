@@ -18,12 +18,8 @@ def exists(path: Path) -> bool:
 
 def is_file(path: Path) -> bool:
     """Return whether ``path`` is a regular file, or a symbolic link to one. Raises ``SettingsError``."""
-    try:
+    with SettingsError.wrap(OSError, f"cannot access {path}", hint="run the command as a user who can read this file"):
         return stat.S_ISREG(_read_mode(path))
-    except OSError as error:
-        raise SettingsError(
-            f"cannot access {path}: {error.strerror}", hint="run the command as a user who can read this file"
-        ) from None
 
 
 def is_dir(path: Path) -> bool:

@@ -45,7 +45,7 @@ def open_private_file(path: Path, description: str, *, hint: str) -> Iterator[IO
             owns the file or the symlink at ``path``.
     """
     with contextlib.ExitStack() as stack:
-        try:
+        with _wrap_read_errors(path, description, hint):
             if not has_trusted_owner(path.lstat()):
                 raise SettingsError(f"{description} {path} belongs to another user", hint=_OWNER_HINT)
             file = stack.enter_context(path.open("rb"))
@@ -58,19 +58,14 @@ def open_private_file(path: Path, description: str, *, hint: str) -> Iterator[IO
                 raise SettingsError(
                     f"{description} {path} is accessible to other users (mode {mode:04o})", hint=f"chmod 0600 {path}"
                 )
-        except OSError as error:
-            raise _build_read_error(path, description, error, hint) from error
-        # Yield outside the try block: the caller's own OSErrors, such as a corrupt archive, are not read errors.
+        # Yield outside that block: the caller's own OSErrors, such as a corrupt archive, are not read errors.
         yield file
 
 
 def read_private_file(path: Path, description: str, *, limit: int = -1, hint: str) -> bytes:
     """Read at most ``limit`` bytes of a private file. Raises ``SettingsError`` like ``open_private_file``."""
-    with open_private_file(path, description, hint=hint) as file:
-        try:
-            return file.read(limit)
-        except OSError as error:
-            raise _build_read_error(path, description, error, hint) from error
+    with open_private_file(path, description, hint=hint) as file, _wrap_read_errors(path, description, hint):
+        return file.read(limit)
 
 
 def read_text_file(
@@ -83,14 +78,11 @@ def read_text_file(
         private: Apply the checks of ``open_private_file``.
         stream: A stream to read instead of opening ``path``.
     """
-    try:
-        with contextlib.ExitStack() as stack:
-            file = stream or stack.enter_context(
-                open_private_file(path, description, hint=hint) if private else path.open("rb")
-            )
-            content = file.read(_MAX_TEXT_BYTES + 1)
-    except OSError as error:
-        raise _build_read_error(path, description, error, hint) from error
+    with _wrap_read_errors(path, description, hint), contextlib.ExitStack() as stack:
+        file = stream or stack.enter_context(
+            open_private_file(path, description, hint=hint) if private else path.open("rb")
+        )
+        content = file.read(_MAX_TEXT_BYTES + 1)
     if len(content) > _MAX_TEXT_BYTES:
         raise SettingsError(
             f"{description} {path} is larger than {_MAX_TEXT_BYTES >> 20} MiB",
@@ -124,17 +116,24 @@ def create_private_file(path: Path) -> Iterator[IO[bytes]]:
         os.fsync(file.fileno())
 
 
-def sync_directory(path: Path) -> None:
-    """Write a directory's entries to disk, so that they survive a power failure. Raises ``OSError``."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+@contextlib.contextmanager
+def open_descriptor(path: Path | str, flags: int, *, dir_fd: int | None = None) -> Iterator[int]:
+    """Yield the descriptor of an existing file or directory, and close it afterward. Raises ``OSError``."""
+    descriptor = os.open(path, flags, dir_fd=dir_fd)
     try:
-        os.fsync(descriptor)
+        yield descriptor
     finally:
         os.close(descriptor)
 
 
-def _build_read_error(path: Path, description: str, error: OSError, hint: str) -> SettingsError:
-    return SettingsError(f"cannot read {description} {path}: {error.strerror}", hint=hint)
+def sync_directory(path: Path) -> None:
+    """Write a directory's entries to disk, so that they survive a power failure. Raises ``OSError``."""
+    with open_descriptor(path, os.O_RDONLY | os.O_DIRECTORY) as descriptor:
+        os.fsync(descriptor)
+
+
+def _wrap_read_errors(path: Path, description: str, hint: str) -> contextlib.AbstractContextManager[None]:
+    return SettingsError.wrap(OSError, f"cannot read {description} {path}", hint=hint)
 
 
 def find_path_risk(path: Path) -> str | None:

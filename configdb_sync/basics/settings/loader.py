@@ -186,13 +186,10 @@ def _validate_file(origin: str, name: str, path: Path) -> None:
 
 def _validate_ca_file(origin: str, name: str, path: Path | None) -> Path | None:
     if path is not None:
-        try:
+        with SettingsError.wrap(
+            OSError, f"{origin}: cannot load the {name!r} file {path}", hint="use a file of certificates in PEM format"
+        ):
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(path)
-        except OSError as error:
-            raise SettingsError(
-                f"{origin}: cannot load the {name!r} file {path}: {error.strerror or type(error).__name__}",
-                hint="use a file of certificates in PEM format",
-            ) from None
     return path
 
 
@@ -273,15 +270,11 @@ def write_preset(preset: str, services: Mapping[str, Mapping[str, Any]]) -> None
     """
     path = DEFAULT_FILE.with_name(f"{preset}.yaml")
     header = f"# Written by the command 'admin {preset}'. To change an option, set it in settings.yaml.\n"
-    try:
+    with SettingsError.wrap(OSError, f"cannot write {path}", hint="install the plugin, and run as root"):
         if services:
             write_file_atomically(path, header + yaml.safe_dump({"services": services}))
         else:
             path.unlink(missing_ok=True)
-    except OSError as error:
-        raise SettingsError(
-            f"cannot write {path}: {error.strerror}", hint="install the plugin, and run as root"
-        ) from None
 
 
 def check_setting_names(names: Collection[str]) -> None:

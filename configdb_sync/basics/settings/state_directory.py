@@ -151,15 +151,11 @@ def open_state(path: Path) -> StateDirectory:
     Raises ``StateError`` if the directory cannot be created or belongs to another user. The error is also raised if
     other users could access or replace the directory (see ``find_path_risk``).
     """
-    try:
+    with StateError.wrap(OSError, f"cannot use the state directory {path}", hint=_OTHER_DIRECTORY_HINT):
         _check_path_safety(path)
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
         _check_path_safety(path)
         directory_stat = path.stat()
-    except OSError as error:
-        raise StateError(
-            f"cannot use the state directory {path}: {error.strerror}", hint=_OTHER_DIRECTORY_HINT
-        ) from error
     if directory_stat.st_uid != os.geteuid():
         raise StateError(
             f"the state directory {path} belongs to user {directory_stat.st_uid}, but you are user {os.geteuid()}",
@@ -198,12 +194,10 @@ def read_secret(path: Path) -> bytes:
         DamagedStateError: The content of the file is invalid.
         StateError: The file is unreadable, or is accessible to other users.
     """
-    try:
+    with StateError.wrap(OSError, f"cannot use {path}", hint=_OTHER_DIRECTORY_HINT):
         if stat.S_IMODE(path.stat().st_mode) & 0o077:
             raise StateError(f"{path} is accessible to other users", hint=f"chmod 0600 {path}")
         content = path.read_bytes().strip()
-    except OSError as error:
-        raise _build_file_error(path, error) from error
     if len(content) < 16:
         raise DamagedStateError(f"{path} has fewer than 16 characters", hint=_DAMAGED_SECRET_HINT)
     if not content.isascii() or not content.decode("ascii").isprintable():
@@ -212,16 +206,10 @@ def read_secret(path: Path) -> bytes:
 
 
 def _read_or_create_secret(path: Path) -> bytes:
-    try:
+    with StateError.wrap(OSError, f"cannot use {path}", hint=_OTHER_DIRECTORY_HINT):
         if not exists(path):
             _create_atomically(path, secrets.token_urlsafe(32).encode("ascii"))
-    except OSError as error:
-        raise _build_file_error(path, error) from error
     return read_secret(path)
-
-
-def _build_file_error(path: Path, error: OSError) -> StateError:
-    return StateError(f"cannot use {path}: {error.strerror}", hint=_OTHER_DIRECTORY_HINT)
 
 
 def _create_atomically(path: Path, content: bytes) -> None:

@@ -62,13 +62,12 @@ class Addresses:
     def validate(self) -> None:
         """Raise ``SettingsError`` if a template is invalid."""
         for name, template in self.levels:
-            try:
+            with SettingsError.wrap(
+                ValueError,
+                f"levels: {name}={template} is not a valid template",
+                hint="use a value like cluster=%{deployment_id},nodes=%{uid}",
+            ):
                 parse(template)
-            except ValueError as error:
-                raise SettingsError(
-                    f"levels: {name}={template} is not a valid template: {error}",
-                    hint="use a value like cluster=%{deployment_id},nodes=%{uid}",
-                ) from None
 
     def starts_with(self, levels: Levels) -> bool:
         """Return whether ``levels`` matches the first levels of this ConfigDB hierarchy.
@@ -114,10 +113,8 @@ class Addresses:
         return tuple((name, self._expand_level(name, template, facts)) for name, template in self._templates)
 
     def _expand_level(self, level_name: str, template: PathTemplate, facts: Mapping[str, Json]) -> str:
-        try:
+        with NodeError.wrap(ValueError, f"cannot determine the hierarchy level {level_name}"):
             return expand(template, facts)
-        except ValueError as error:
-            raise NodeError(f"cannot determine the hierarchy level {level_name}: {error}") from None
 
     def _build_facts(self, node_id: str, fqdn: str | None) -> dict[str, Json]:
         """Return the facts available without contacting the node: its ID, its environment and, if known, its FQDN."""

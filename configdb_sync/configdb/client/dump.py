@@ -280,7 +280,7 @@ def write_dump(directory: Path, export: EnvironmentExport, keyring: Keyring | No
     If ``keyring`` is given, the files are encrypted. Raises ``SettingsError`` if the directory is unusable or not
     empty.
     """
-    try:
+    with SettingsError.wrap(OSError, f"cannot use the directory {directory}", hint="choose another directory"):
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         with create_staging_directory(directory, "dump", state_path) as staging_directory:
             if any(path.name != staging_directory.name for path in directory.iterdir()):
@@ -296,10 +296,6 @@ def write_dump(directory: Path, export: EnvironmentExport, keyring: Keyring | No
             # The manifest comes last, so that an interrupted dump cannot be mistaken for a complete one.
             for name in (*digests, MANIFEST_FILE):
                 (staging_directory / name).rename(directory / name)
-    except OSError as error:
-        raise SettingsError(
-            f"cannot use the directory {directory}: {error.strerror}", hint="choose another directory"
-        ) from error
     return document_count
 
 

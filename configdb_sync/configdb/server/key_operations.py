@@ -120,10 +120,8 @@ def _format_key(key: Json) -> str:
 
 def serialize_within_limits(document: Serializable, max_bytes: int) -> str:
     """Serialize the result of a key operation, applying the same limits as to a request body."""
-    try:
+    with InvalidDataError.wrap(ValueError, "the result would be invalid"):
         check_depth(document)
-    except ValueError as error:
-        raise InvalidDataError(f"the result would be invalid: {error}") from None
     text = serialize_value(document)
     check_value_count(text, "the result")
     if len(text) > max_bytes:

@@ -51,7 +51,7 @@ def look_up(
     first_node = next(nodes)
     key_readers = find_key_readers(reader_map, first_node, key)
     merge = merge or key_readers.default_merge
-    try:
+    with SettingsError.wrap(HieraLookupError, format_key(key), hint="the same lookup fails in Hiera on the node"):
         lookup, unknown_variables = _look_up_on_nodes(first_node, nodes, key, merge)
         connect = open_client if stored is None else lambda: nullcontext(stored.client)
         masker, masking_notes = _load_node_masker(connect, environment_id, base_masker, first_node, explain=explain)
@@ -64,8 +64,6 @@ def look_up(
             storage = OverrideStorage.open(stored.client, environment_id) if stored else None
             details = explanation.explain(storage, first_node, key, merge, key_readers=key_readers, masker=masker)
             lookup = _add_explanation(lookup, details, file_warnings)
-    except HieraLookupError as error:
-        raise SettingsError(f"{format_key(key)}: {error}", hint="the same lookup fails in Hiera on the node") from None
     notes = (*(stored.notes if stored else ()), *masking_notes)
     return replace(lookup, notes=notes, _shows_secrets=masker.show_secrets), masker
 

@@ -254,12 +254,10 @@ def _read_all_options(file: Path) -> dict[str, str]:
 
 def _read_option_file(file: Path) -> list[tuple[str, str]]:
     """Return the (name, value) pairs in a configuration file, in order. Raises ``SettingsError``."""
-    try:
+    with SettingsError.wrap(
+        OSError, f"cannot read the MCollective configuration {file}", hint="set the path with --mco-config"
+    ):
         content = file.read_bytes()
-    except OSError as error:
-        raise SettingsError(
-            f"cannot read the MCollective configuration {file}: {error.strerror}", hint="set the path with --mco-config"
-        ) from error
     # The pre-shared key may contain arbitrary bytes, which must survive decoding.
     # Strip the lines as bytes: for Ruby, U+2028 or a no-break space is part of a value.
     lines = (line.strip().decode("utf-8", "surrogateescape") for line in content.split(b"\n"))

@@ -63,16 +63,16 @@ class DirectoryNodes:
     def list_ids(self) -> Sequence[str]:
         """Return the IDs of all ``node-<id>`` directories in natural order. Raises ``SettingsError`` if none exist."""
         display_root = escape_name(str(self._root))
-        try:
-            with os.scandir(self._root) as entries:
-                directory_names = [
-                    entry.name
-                    for entry in entries
-                    if entry.is_symlink() or entry.is_dir(follow_symlinks=False)
-                    if entry.name.startswith(_NODE_PREFIX) and entry.name != _NODE_PREFIX
-                ]
-        except OSError as error:
-            raise SettingsError(f"cannot list {display_root}: {error.strerror}", hint=_LAYOUT_HINT) from error
+        with (
+            SettingsError.wrap(OSError, f"cannot list {display_root}", hint=_LAYOUT_HINT),
+            os.scandir(self._root) as entries,
+        ):
+            directory_names = [
+                entry.name
+                for entry in entries
+                if entry.is_symlink() or entry.is_dir(follow_symlinks=False)
+                if entry.name.startswith(_NODE_PREFIX) and entry.name != _NODE_PREFIX
+            ]
         if not directory_names:
             raise SettingsError(f"{display_root} contains no node-<id> directories", hint=_LAYOUT_HINT)
         return sorted((escape_name(name.removeprefix(_NODE_PREFIX)) for name in directory_names), key=natural_sort_key)

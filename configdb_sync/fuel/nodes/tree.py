@@ -12,8 +12,10 @@ import re
 import stat
 from collections import deque
 from collections.abc import Iterable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from dataclasses import dataclass
+
+from configdb_sync.basics.common.private_files import open_descriptor
 
 DIRECTORY_OPEN_FLAGS = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 FILE_OPEN_FLAGS = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
@@ -55,14 +57,9 @@ class ResolvedPath:
         return self.file_stat is not None and stat.S_ISDIR(self.file_stat.st_mode)
 
 
-@contextmanager
-def open_entry(resolved: ResolvedPath, flags: int) -> Iterator[int]:
-    """Open the file or directory at ``resolved`` for the duration of the context, and yield its descriptor."""
-    descriptor = os.open(resolved.name, flags, dir_fd=resolved.dir_fd)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
+def open_entry(resolved: ResolvedPath, flags: int) -> AbstractContextManager[int]:
+    """Open the file or directory at ``resolved`` for the duration of the context, which yields its descriptor."""
+    return open_descriptor(resolved.name, flags, dir_fd=resolved.dir_fd)
 
 
 class NodeTree:

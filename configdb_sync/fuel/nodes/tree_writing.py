@@ -234,12 +234,8 @@ def _copy_xattrs(destination_fd: int, source_fd: int) -> None:
     for name, value in source_xattrs.items():
         if current_xattrs.get(name) == value:
             continue
-        try:
+        with NodeFileError.wrap(PermissionError, f"cannot preserve the extended attribute {name}", hint="run as root"):
             os.setxattr(destination_fd, name, value)
-        except PermissionError as error:
-            raise NodeFileError(
-                f"cannot preserve the extended attribute {name}: {error.strerror}", hint="run as root"
-            ) from error
     if _ACL_XATTR in current_xattrs and _ACL_XATTR not in source_xattrs:
         # The new file inherited the directory's default ACL, but the old file had none.
         os.removexattr(destination_fd, _ACL_XATTR)

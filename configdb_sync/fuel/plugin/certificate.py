@@ -37,15 +37,11 @@ def ensure_certificate(directory: Path, hosts: Sequence[str], now: datetime) -> 
     key_pem = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
-    try:
+    with SettingsError.wrap(OSError, f"cannot write {certificate_path}", hint="install the plugin, and run as root"):
         # Remove the old certificate first, so that an interruption cannot leave it paired with the new key.
         certificate_path.unlink(missing_ok=True)
         write_file_atomically(key_path, key_pem.decode("ascii"))
         write_file_atomically(certificate_path, certificate_pem.decode("ascii"), mode=0o644)
-    except OSError as error:
-        raise SettingsError(
-            f"cannot write {certificate_path}: {error.strerror}", hint="install the plugin, and run as root"
-        ) from None
     return certificate_path, key_path
 
 

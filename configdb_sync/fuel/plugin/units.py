@@ -156,15 +156,13 @@ class Systemd:
     def write_drop_in(self, unit: str, text: str | None) -> None:
         """Write a unit's drop-in, or remove it if ``text`` is None, and reload systemd. Raises ``ServiceError``."""
         path = self._get_drop_in_path(unit)
-        try:
+        with ServiceError.wrap(OSError, f"{path} cannot be written", hint="run as root"):
             if text is None:
                 path.unlink(missing_ok=True)
             else:
                 path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
                 path.write_text(text, encoding="utf-8")
                 path.chmod(0o644)
-        except OSError as error:
-            raise ServiceError(f"{path} cannot be written: {error.strerror}", hint="run as root") from None
         self.run("daemon-reload")
 
     def run(self, verb: str, *units: str) -> None:

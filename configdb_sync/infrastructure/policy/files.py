@@ -77,13 +77,10 @@ def read_policy_file(
         SettingsError: oslo.policy would misread a rule or fail to evaluate it, or a rule would give tenants access that
             they must never have.
     """
-    try:
-        with path.open("rb") as file:
-            file_stat = os.fstat(file.fileno())
-            _check_file_safety(path, file_stat)
-            content = file.read(_MAX_FILE_BYTES + 1)
-    except OSError as error:
-        raise SettingsError(f"cannot read the policy file {path}: {error.strerror}", hint=_FILE_HINT) from None
+    with SettingsError.wrap(OSError, f"cannot read the policy file {path}", hint=_FILE_HINT), path.open("rb") as file:
+        file_stat = os.fstat(file.fileno())
+        _check_file_safety(path, file_stat)
+        content = file.read(_MAX_FILE_BYTES + 1)
     if len(content) > _MAX_FILE_BYTES:
         raise SettingsError(f"the policy file {path} is larger than {_MAX_FILE_BYTES} bytes", hint=_FILE_HINT)
     try:

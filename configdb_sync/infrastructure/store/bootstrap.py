@@ -219,10 +219,9 @@ def _create_or_upgrade(connection: Connection, tables: TableSet) -> None:
         tables.load_metadata().create_all(connection, checkfirst=sa.CheckFirst.TYPES)
         command.stamp(alembic_config, "head")
         return
-    try:
+    with StateError.wrap(
+        util.CommandError,
+        f"{tables.description} was created by another version of configdb-sync",
+        hint="use that version or a newer one",
+    ):
         command.upgrade(alembic_config, "head")
-    except util.CommandError as error:
-        raise StateError(
-            f"{tables.description} was created by another version of configdb-sync: {error}",
-            hint="use that version or a newer one",
-        ) from error

@@ -20,7 +20,7 @@ from sqlalchemy.exc import DontWrapMixin
 lazy import cryptography.fernet
 
 from configdb_sync.basics.common import formats
-from configdb_sync.basics.common.private_files import create_private_file, read_private_file
+from configdb_sync.basics.common.private_files import create_private_file, open_descriptor, read_private_file
 from configdb_sync.errors import DamagedStateError, NewerFormatError, SettingsError, StateError
 
 if TYPE_CHECKING:
@@ -279,15 +279,10 @@ def _lock_for_update(path: Path) -> Iterator[Callable[[Path, Sequence[Encryption
         finally:
             temporary_path.unlink(missing_ok=True)
 
-    try:
-        directory_descriptor = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
-        try:
-            fcntl.flock(directory_descriptor, fcntl.LOCK_EX)
-            yield write_keys
-        finally:
-            os.close(directory_descriptor)
-    except OSError as error:
-        raise SettingsError(
-            f"cannot update the key file {path}: {error.strerror}",
-            hint="move the key file to a directory that you can write to",
-        ) from None
+    hint = "move the key file to a directory that you can write to"
+    with (
+        SettingsError.wrap(OSError, f"cannot update the key file {path}", hint=hint),
+        open_descriptor(path.parent, os.O_RDONLY | os.O_DIRECTORY) as directory_descriptor,
+    ):
+        fcntl.flock(directory_descriptor, fcntl.LOCK_EX)
+        yield write_keys

@@ -300,10 +300,8 @@ def acquire_file_lock(
         StateError: The lock file is unusable.
     """
     path = directory / f"{prefix}-{environment_id}.lock"
-    try:
+    with StateError.wrap(OSError, f"cannot use the lock {path}", hint=_LOCK_HINT):
         descriptor = os.open(path, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK, 0o600)
-    except OSError as error:
-        raise StateError(f"cannot use the lock {path}: {error.strerror}", hint=_LOCK_HINT) from error
     try:
         if not stat.S_ISREG(os.fstat(descriptor).st_mode):
             raise StateError(f"cannot use the lock {path}: it is not a regular file", hint="remove that path")

@@ -51,14 +51,13 @@ class TransportOptions:
         if self.tls_cert is None:
             return None
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-        try:
+        with SettingsError.wrap(
+            (OSError, ValueError),
+            f"cannot load the certificate {self.tls_cert} and its key",
+            hint="both files must be in PEM format, and the key must not have a passphrase",
+        ):
             # Without a password, an encrypted key would prompt for one on the terminal.
             context.load_cert_chain(self.tls_cert, self.tls_key, password=lambda: b"")
-        except (OSError, ValueError) as error:
-            raise SettingsError(
-                f"cannot load the certificate {self.tls_cert} and its key: {error}",
-                hint="both files must be in PEM format, and the key must not have a passphrase",
-            ) from None
         return context
 
 
@@ -146,15 +145,14 @@ def bind(listen: ListenAddress, flag: str) -> socket.socket:
     """
     is_ipv6 = ":" in listen.host
     family = socket.AF_INET6 if is_ipv6 else socket.AF_INET
-    try:
+    with SettingsError.wrap(
+        (OSError, ValueError),
+        f"cannot listen on {listen.format()}",
+        hint=f"set {flag} to an address of this machine, with a free port",
+    ):
         listener = socket.create_server(
             (listen.host, listen.port), family=family, backlog=_BACKLOG, dualstack_ipv6=is_ipv6
         )
-    except (OSError, ValueError) as error:
-        raise SettingsError(
-            f"cannot listen on {listen.format()}: {error}",
-            hint=f"set {flag} to an address of this machine, with a free port",
-        ) from error
     listener.setblocking(False)
     return listener
 

@@ -141,7 +141,7 @@ def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupM
             hint="check that `state` is the right directory",
         )
     secret_paths = verify_secrets(state_files.directory)
-    try:
+    with StateError.wrap(OSError, f"the backup {path} cannot be written", hint="choose another file name"):
         if os.path.lexists(path):
             raise StateError(f"{path} already exists", hint="choose another file name")
         # The copies hold the same secrets as the archive, so keep them on the same disk.
@@ -167,10 +167,6 @@ def create_backup(path: Path, state_files: StateFiles, now: datetime) -> BackupM
             # Unlike a rename, a hard link fails if the target exists.
             os.link(archive_path, path)
             sync_directory(path.parent)
-    except OSError as error:
-        raise StateError(
-            f"the backup {path} cannot be written: {error.strerror or error}", hint="choose another file name"
-        ) from None
     return manifest
 
 

@@ -121,16 +121,17 @@ def verify_database(url: str, kind: DatabaseKind, *, needs_space: bool = False) 
 
 def _verify_pages(url: sa.URL, description: str) -> None:
     """Run SQLite's integrity and foreign key checks."""
-    try:
-        with detect_damage(url, description), connect_read_only(Path(url.database or "")) as connection:
-            if connection.execute("PRAGMA integrity_check(1)").fetchall() != [("ok",)]:
-                raise build_damage_error(url, description, "it fails SQLite's integrity check")
-            if connection.execute("SELECT 1 FROM pragma_foreign_key_check LIMIT 1").fetchall():
-                raise build_damage_error(url, description, "a foreign key refers to a missing row")
-    except sqlite3.Error as error:
-        raise StateError(
-            f"cannot read {description} {url.database}: {error}", hint="check the file's permissions and its disk"
-        ) from None
+    with (
+        StateError.wrap(
+            sqlite3.Error, f"cannot read {description} {url.database}", hint="check the file's permissions and its disk"
+        ),
+        detect_damage(url, description),
+        connect_read_only(Path(url.database or "")) as connection,
+    ):
+        if connection.execute("PRAGMA integrity_check(1)").fetchall() != [("ok",)]:
+            raise build_damage_error(url, description, "it fails SQLite's integrity check")
+        if connection.execute("SELECT 1 FROM pragma_foreign_key_check LIMIT 1").fetchall():
+            raise build_damage_error(url, description, "a foreign key refers to a missing row")
 
 
 def _find_damaged_row(connection: Connection, kind: DatabaseKind) -> str | None:

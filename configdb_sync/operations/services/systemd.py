@@ -188,12 +188,8 @@ class Service:
     def _save_fingerprint(self, fingerprint: str) -> None:
         path = self.state.services_file
         document = formats.SERVICE_FINGERPRINTS.add_version(load_fingerprints(self.state) | {self.name: fingerprint})
-        try:
+        with ServiceError.wrap(OSError, f"{path} cannot be written", hint="check the state directory"):
             write_file_atomically(path, json.dumps(document) + "\n")
-        except OSError as error:
-            raise ServiceError(
-                f"{path} cannot be written: {error.strerror}", hint="check the state directory"
-            ) from None
 
 
 def load_fingerprints(state: StateDirectory) -> dict[str, str]:

@@ -37,13 +37,11 @@ def store_credentials(user: str, url: str, configdb_url: str, certificates: Iter
     stored_password = _read_password(directory / _CREDENTIALS_FILE)
     password = stored_password or generate_message_id()
     credentials = {"url": url, "configdb_url": configdb_url, "user": user, "password": password}
-    try:
+    with SettingsError.wrap((OSError, UnicodeError), f"cannot write the files in {directory}", hint="run as root"):
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         certificate_texts = (path.read_text(encoding="ascii") for path in dict.fromkeys(certificates))
         write_file_atomically(directory / _CERTIFICATE_FILE, "".join(map(_select_certificates, certificate_texts)))
         write_file_atomically(directory / _CREDENTIALS_FILE, json.dumps(credentials, indent=2) + "\n")
-    except (OSError, UnicodeError) as error:
-        raise SettingsError(f"cannot write the files in {directory}: {error}", hint="run as root") from None
     try:
         yield password
     except AccessError as error:

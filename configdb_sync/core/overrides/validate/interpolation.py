@@ -81,13 +81,12 @@ def check_expressions(
             hint="choose a value without %{, or use `interpolate` if you mean a reference",
         )
     for node in nodes if expressions else ():
-        try:
+        with InvalidRuleError.wrap(
+            HieraLookupError,
+            f"Hiera on node {node.id} cannot read the new value of {format_key(key)}",
+            hint="correct the %{...} expression",
+        ):
             result = interpolator.evaluate(node, text)
-        except HieraLookupError as error:
-            raise InvalidRuleError(
-                f"Hiera on node {node.id} cannot read the new value of {format_key(key)}: {error}",
-                hint="correct the %{...} expression",
-            ) from None
         if result.has_unsupported_expression:
             raise InvalidRuleError(
                 f"Hiera on node {node.id} cannot evaluate a %{{...}} in the value of {format_key(key)}: Hiera 1 lacks"

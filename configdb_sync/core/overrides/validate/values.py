@@ -118,12 +118,10 @@ def check_value(key: KeyPath, value: Json, *, sensitive: bool = False, max_bytes
     """Raise ``SettingsError`` for a value that is too large, is not JSON, is masked, or is an empty secret."""
     check_size(key, value, max_bytes)
     key_text = format_key(key)
-    try:
+    with InvalidRuleError.wrap(
+        ValueError, f"the value of {key_text} is invalid", hint="use only JSON types and valid text"
+    ):
         check_storable(value)
-    except ValueError as error:
-        raise InvalidRuleError(
-            f"the value of {key_text} is invalid: {error}", hint="use only JSON types and valid text"
-        ) from None
     check_no_mask(key, value)
     if (sensitive or is_secret_path(key)) and isinstance(value, str) and not value.strip():
         raise InvalidRuleError(
