@@ -1,6 +1,5 @@
 """Check environments for drift and other problems, once or at an interval."""
 
-import logging
 import socket
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
@@ -20,6 +19,7 @@ from configdb_sync.api.wiring.sources import MCOLLECTIVE, find_last_source, get_
 from configdb_sync.api.wiring.status_updates import update_status
 from configdb_sync.api.wiring.tracking import refresh_deployments
 from configdb_sync.basics.common.clock import generate_run_id
+from configdb_sync.basics.common.optional_steps import log_errors
 from configdb_sync.core.overrides.tracking.progress import DeploymentSummary
 from configdb_sync.core.overrides.tracking.recorders import log_tracking_errors
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
@@ -40,7 +40,6 @@ from configdb_sync.operations.watch.report import EnvironmentCheck, WatchReport,
 from configdb_sync.operations.watch.round import Watch, WatchLimits
 lazy from configdb_sync.api.environment import Environment
 
-_LOG = logging.getLogger(__name__)
 _DEFAULT_PARALLEL = 2
 """The number of nodes that the watcher checks concurrently by default.
 
@@ -204,11 +203,9 @@ class Watcher:
 
     def _check_rollouts(self, database: Database, environment_id: int) -> None:
         """Update the findings about rollouts and missed stages. If a check fails, its findings remain open."""
-        try:
+        with log_errors(f"cannot check the services of environment {environment_id}"):
             session = self.session.for_environment(environment_id)
             review_history(session, database, environment_id, self._get_source(environment_id))
-        except ConfigDBSyncError as error:
-            _LOG.warning("cannot check the services of environment %s: %s", environment_id, error)
         with log_tracking_errors():
             check_interrupted_batch(self.session, database, environment_id)
             check_stages(self.session, environment_id)
@@ -221,18 +218,16 @@ class Watcher:
         if not node_ids:
             return
         session = self.session.for_environment(environment_id)
-        try:
+        with log_errors(f"cannot check the service options of environment {environment_id}"):
             services = get_provider(self._get_source(environment_id)).get_services(session)
             check_option_edits(session, DeploymentTracker(database, environment_id), services, node_ids)
-        except ConfigDBSyncError as error:
-            _LOG.warning("cannot check the service options of environment %s: %s", environment_id, error)
 
     def _notify_fuel(self, database: Database, environment_id: int, finding_count: int) -> None:
         """Update the notifications and the dashboard link in the Fuel UI.
 
         A failure is only logged, because the next watch cycle tries again.
         """
-        try:
+        with log_errors(f"environment {environment_id}: cannot notify the Fuel UI"):
             session = self.session.for_environment(environment_id)
             nailgun = session.connect_nailgun(fail_fast=True)
             if nailgun is None:
@@ -241,8 +236,6 @@ class Watcher:
                 update_notifications(FindingStore(database, session.clock), nailgun, environment_id)
                 if page_url := get_page_url(session.settings):
                     update_link(nailgun, environment_id, page_url, finding_count)
-        except ConfigDBSyncError as error:
-            _LOG.warning("environment %s: cannot notify the Fuel UI: %s", environment_id, error)
 
     def _list_environments(self, database: Database) -> list[int]:
         """Return the IDs of the environments to check.

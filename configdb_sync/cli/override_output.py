@@ -7,9 +7,9 @@ from itertools import islice
 
 from configdb_sync.api.environment import Environment
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.value_format import format_distinct_values, format_value
 from configdb_sync.basics.common.wording import (
     Note,
@@ -220,12 +220,10 @@ def _format_group_states(statuses: Sequence[OverrideStatus], *, syncing: bool) -
 
 def _group_rules(rules: Iterable[Rule]) -> Iterable[list[Rule]]:
     """Group the rules that differ only in their node, as `--node 1,2,3` creates them."""
-    groups = defaultdict(list)
-    for rule in rules:
-        groups[
-            replace(rule, scope=Scope(rule.scope.kind)) if rule.scope.kind in {"node", "node-level"} else rule
-        ].append(rule)
-    return groups.values()
+    return group_pairs(
+        (replace(rule, scope=Scope(rule.scope.kind)) if rule.scope.kind in {"node", "node-level"} else rule, rule)
+        for rule in rules
+    ).values()
 
 
 def _format_warnings(result: ChangeResult, omitted_kinds: Collection[WarningKind] = ()) -> Iterator[Note]:
@@ -328,11 +326,9 @@ def _format_value_changes(changes: Sequence[ValueChange]) -> Iterator[str]:
             node_ids = {node_id for node_id in node_ids if (change.key, node_id) not in replaced}
         if node_ids:
             node_ids_by_line[_format_value_change(change)].update(node_ids)
-    lines_by_node_ids = defaultdict(list)
-    for line, node_ids in islice(node_ids_by_line.items(), _MAX_VALUE_CHANGES):
-        lines_by_node_ids[frozenset(node_ids)].append(line)
-    for shared_ids, lines in lines_by_node_ids.items():
-        yield f"Changes on {format_node_ids(sorted(shared_ids, key=natural_sort_key))}:"
+    shown_lines = islice(node_ids_by_line.items(), _MAX_VALUE_CHANGES)
+    for shared_ids, lines in group_pairs((frozenset(node_ids), line) for line, node_ids in shown_lines).items():
+        yield f"Changes on {format_node_ids(shared_ids)}:"
         yield from (f"    {line}" for line in lines)
     if len(node_ids_by_line) > _MAX_VALUE_CHANGES:
         yield f"... and {format_count(len(node_ids_by_line) - _MAX_VALUE_CHANGES, 'more change')}"

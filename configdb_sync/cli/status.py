@@ -1,6 +1,5 @@
 """``configdb-sync status``: the status of environments and their nodes."""
 
-from collections import defaultdict
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -11,6 +10,7 @@ import msgspec
 from configdb_sync.api.status import export_status
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.basics.common.exit_codes import ExitCode
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.wording import format_names
 from configdb_sync.cli.help import command
@@ -112,14 +112,12 @@ def status(
 
 def _iter_notes(export: StatusExport) -> Iterator[str]:
     """Yield the notes that explain the table. Environments with the same note share one line."""
-    ids_by_note: dict[str, list[str]] = defaultdict(list)
-    for summary in export.environments:
-        if summary.status in {"ERROR", "DELETED"}:
-            ids_by_note[add_environment(f"{summary.status_details}.", summary.environment)].append(
-                str(summary.environment)
-            )
-    for environment_id, note in iter_notes(export):
-        ids_by_note[note].append(str(environment_id))
+    failures = (
+        (summary.environment, add_environment(f"{summary.status_details}.", summary.environment))
+        for summary in export.environments
+        if summary.status in {"ERROR", "DELETED"}
+    )
+    ids_by_note = group_pairs((note, str(environment_id)) for environment_id, note in (*failures, *iter_notes(export)))
     for note, ids in ids_by_note.items():
         yield f"Environment{'s' if len(set(ids)) > 1 else ''} {format_names(dict.fromkeys(ids))}: {note}"
 

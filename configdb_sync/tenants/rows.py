@@ -7,7 +7,6 @@ sources.
 
 import json
 import shlex
-from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -16,6 +15,7 @@ import sqlalchemy as sa
 from sqlalchemy import Connection
 
 from configdb_sync.basics.common.clock import Clock, generate_run_id, to_microseconds
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.infrastructure.store.database import Database, cache_statement
 from configdb_sync.infrastructure.store.tenant_schema import AUDIT, HOLDINGS, OUTBOX, RESOURCES, TENANTS
 from configdb_sync.tenants.errors import TenantDeletedError, TenantNotFoundError
@@ -297,9 +297,8 @@ def _explain_status(connection: Connection, owner: Tenant | EnvironmentHolding) 
     """Return the worst status of the owner's data sources. The details are their counts, and then their details."""
     is_tenant = isinstance(owner, Tenant)
     statement = _select_details(owner.number, is_tenant=is_tenant)
-    names_by_cause = defaultdict(list)
-    for environment_id, name, details in connection.execute(statement):
-        names_by_cause[environment_id, details].append(name)
+    rows = connection.execute(statement)
+    names_by_cause = group_pairs(((environment_id, details), name) for environment_id, name, details in rows)
     status, texts = owner.counts.status, [owner.counts.details] if owner.counts.details else []
     if status is Status.ACTIVE and any(details.startswith(UNKNOWN_PREFIX) for _, details in names_by_cause):
         status, texts = None, []

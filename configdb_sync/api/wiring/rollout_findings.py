@@ -1,13 +1,13 @@
 """Maintain the findings about interrupted rollouts and skipped stages, and post them to the Fuel UI."""
 
-import logging
 import socket
 from contextlib import closing, suppress
 
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import update_status
+from configdb_sync.basics.common.optional_steps import log_errors
 from configdb_sync.core.overrides.tracking.stage_runs import StageRuns, describe_missed_stages
-from configdb_sync.errors import AccessError, ConfigDBSyncError, NailgunError
+from configdb_sync.errors import AccessError, NailgunError
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
 from configdb_sync.operations.findings.lifecycle import record_interrupted_batch, record_missed_stages
@@ -15,8 +15,6 @@ from configdb_sync.operations.findings.model import ROLLOUT_KINDS
 from configdb_sync.operations.findings.notifications import update_notifications
 from configdb_sync.operations.findings.store import FindingStore
 lazy from configdb_sync.core.deploy.journal import OpenBatch, RolloutJournal
-
-_LOG = logging.getLogger(__name__)
 
 
 def find_interrupted_batch(session: Session, database: Database, environment_id: int) -> OpenBatch | None:
@@ -71,9 +69,7 @@ def notify_fuel(session: Session, environment_id: int) -> None:
 
     Notifications for resolved findings are marked as read. A failure is only logged.
     """
-    try:
+    with log_errors("cannot notify the Fuel UI"):
         if nailgun := session.connect_nailgun(fail_fast=True):
             with nailgun, closing(session.open_database()) as database:
                 update_notifications(FindingStore(database, session.clock), nailgun, environment_id, ROLLOUT_KINDS)
-    except ConfigDBSyncError as error:
-        _LOG.warning("cannot notify the Fuel UI: %s", error)

@@ -10,6 +10,7 @@ from configdb_sync.api.wiring.rollout_findings import check_interrupted_batch, f
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.sources import get_provider
 from configdb_sync.basics.common.names import BOOKKEEPING_DATA_SOURCE
+from configdb_sync.basics.common.optional_steps import log_errors
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.core.deploy.execute.fuel_transactions import FuelTransactions
 from configdb_sync.core.deploy.history import RolloutHistory
@@ -27,7 +28,7 @@ from configdb_sync.core.overrides.plan.request import HoldRequest
 from configdb_sync.core.overrides.store.storage import OverrideStorage
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.sync.run import Run
-from configdb_sync.errors import ConfigDBSyncError, UnknownNameError
+from configdb_sync.errors import UnknownNameError
 from configdb_sync.fuel.nodes.node_files import NodeSnapshot, SkippedNode
 from configdb_sync.infrastructure.store.database import Database
 from configdb_sync.infrastructure.store.lease import is_rollout_locked
@@ -193,7 +194,7 @@ def announce_unverified_changes(
 
 def _notify(session: Session, environment_id: int, keys: Mapping[str, Collection[KeyPath]]) -> None:
     """Log and post the notification. A failure is only logged, so that the nodes are still checked."""
-    try:
+    with log_errors("cannot notify the Fuel UI"):
         with open_view(session, environment_id) as view:
             rule_set = view.read_rules()
             node_keys = [(node, key) for node in view.inventory.nodes for key in keys.get(node.id, ())]
@@ -206,5 +207,3 @@ def _notify(session: Session, environment_id: int, keys: Mapping[str, Collection
                 heading = format_heading(environment_id, nailgun.get_cluster(environment_id).name)
                 advice = f"Run `configdb-sync status --env {environment_id}` after the deployment."
                 nailgun.notify(environment_id, f"{heading}: {text}. {advice}")
-    except ConfigDBSyncError as error:
-        _LOG.warning("cannot notify the Fuel UI: %s", error)

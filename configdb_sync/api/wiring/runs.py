@@ -21,7 +21,7 @@ from configdb_sync.api.wiring.tenant_setting import warn_about_other_tenant
 from configdb_sync.api.wiring.tracking import find_running_deployment, open_tracker, refresh_deployments
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
 from configdb_sync.basics.common.masking import is_secret_path
-from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step, log_errors
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.basics.settings.loader import Settings
@@ -48,7 +48,6 @@ from configdb_sync.tenants.task import TaskOwners
 lazy from configdb_sync.api.wiring.readers import load_reader_map
 lazy from configdb_sync.api.wiring.rollout_history import announce_unverified_changes, forget_reinstalled_nodes
 
-_LOG = logging.getLogger(__name__)
 _LINK_UPDATE_SECONDS = 75.0
 """The longest that a dashboard link update can take: seven requests to a slow Keystone and a slow Nailgun."""
 _REFRESH_SECONDS = 120.0
@@ -178,13 +177,11 @@ def _fetch_secret_fields(node_source: NodeSource) -> set[KeyPath]:
     if client is None or node_list is None:
         return set()
     fields: set[KeyPath] = set()
-    try:
+    with log_errors("cannot read the types of Fuel's settings, so new password fields may not be masked"):
         fields |= client.get_secret_fields(node_list.environment)
         if node_list.nodes:  # All nodes of an environment have the same fields.
             fields |= client.get_node_secret_fields(node_list.nodes[0].uid)
             fields |= client.get_interface_secret_fields(node_list.nodes[0].uid)
-    except ConfigDBSyncError as error:
-        _LOG.warning("cannot read the types of Fuel's settings, so new password fields may not be masked: %s", error)
     return {path for path in fields if not is_secret_path(path)}
 
 
@@ -373,10 +370,8 @@ def _store_failure(session: Session, environment_id: int, stage: Stage, error: E
     run_info = RunInfo(
         session.run_id, environment_id, NO_SOURCE, session.author, socket.gethostname(), os.getpid(), stage=stage.value
     )
-    try:
+    with log_errors("the failure was not added to the history", logging.INFO):
         with closing(session.open_database()) as database:
             journal = RunJournal(database, run_info, session.clock)
             journal.record_failed_start(exit_code, render_for_storage(progress.build_report()))
         update_status(session, environment_id)
-    except ConfigDBSyncError as storage_error:
-        _LOG.info("the failure was not added to the history: %s", storage_error)

@@ -356,6 +356,15 @@ def hash_document(document: Mapping[str, Serializable]) -> str:
 EMPTY_DIGEST = hash_document({})
 
 
+def merge_recursively(base: Mapping[str, Json], overrides: Mapping[str, Json]) -> dict[str, Json]:
+    """Return ``base`` updated with ``overrides`` at every depth. Unlike in Hiera's deep merge, lists are replaced."""
+    merged = dict(base)
+    for key, value in overrides.items():
+        old = base.get(key)
+        merged[key] = merge_recursively(old, value) if isinstance(old, dict) and isinstance(value, dict) else value
+    return merged
+
+
 def find_changed_paths(
     before: JsonOrAbsent, after: JsonOrAbsent, path: tuple[str, ...] = ()
 ) -> Iterator[tuple[str, ...]]:

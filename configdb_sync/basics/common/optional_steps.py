@@ -72,11 +72,17 @@ class OptionalSteps:
     @contextmanager
     def attempt(self, step: Step) -> Iterator[None]:
         """Like ``guard``, but also continue after a ``ConfigDBSyncError``, which is logged as a warning."""
-        try:
-            with self.guard(step):
-                yield
-        except ConfigDBSyncError as error:
-            _LOG.warning("cannot %s: %s", step, error)
+        with log_errors(f"cannot {step}"), self.guard(step):
+            yield
+
+
+@contextmanager
+def log_errors(problem: str, level: int = logging.WARNING) -> Iterator[None]:
+    """Log a ``ConfigDBSyncError`` in the ``with`` block as the cause of ``problem``, and continue after the block."""
+    try:
+        yield
+    except ConfigDBSyncError as error:
+        _LOG.log(level, "%s: %s", problem, error)
 
 
 def describe_failures(failures: Mapping[Step, str]) -> str:

@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from dataclasses import replace
 
 from configdb_sync.basics.common.grouping import group_pairs
+from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.errors import ConfigDBSyncError
 
 _MAX_NAMED_FILES = 3
@@ -14,15 +15,16 @@ def format_count(count: int, noun: str) -> str:
     return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
 
 
-def format_node_ids(node_ids: Sequence[str]) -> str:
-    """Format node IDs for a message, such as ``node 7`` or ``nodes 1, 2``.
+def format_node_ids(node_ids: Iterable[str]) -> str:
+    """Format node IDs for a message, each once and in natural order, such as ``node 7`` or ``nodes 2, 10``.
 
     A list of more than ten IDs is cut off, and ends with the total number in parentheses.
     """
-    return f"node{'' if len(node_ids) == 1 else 's'} {format_names(node_ids)}"
+    sorted_ids = sorted(set(node_ids), key=natural_sort_key)
+    return f"node{'' if len(sorted_ids) == 1 else 's'} {format_names(sorted_ids)}"
 
 
-def append_node_ids(node_ids_by_line: Mapping[str, Sequence[str]]) -> list[str]:
+def append_node_ids(node_ids_by_line: Mapping[str, Iterable[str]]) -> list[str]:
     """Append to each line the IDs of the nodes that it concerns."""
     return [f"{text} ({format_node_ids(node_ids)})" for text, node_ids in node_ids_by_line.items()]
 
@@ -32,7 +34,7 @@ def group_by_line(node_lines: Iterable[tuple[str, str]]) -> list[str]:
 
     For example, the pairs ``("1", "offline")`` and ``("2", "offline")`` become the line ``offline (nodes 1, 2)``.
     """
-    node_ids_by_line = group_pairs((line, node_id) for node_id, line in dict.fromkeys(node_lines))
+    node_ids_by_line = group_pairs((line, node_id) for node_id, line in node_lines)
     return append_node_ids(node_ids_by_line)
 
 
@@ -43,7 +45,7 @@ def format_problems(problems: Iterable[ConfigDBSyncError]) -> list[str]:
 
 
 def _format_cause(problems: Sequence[ConfigDBSyncError]) -> str:
-    node_ids = list(dict.fromkeys(problem.node for problem in problems if problem.node))
+    node_ids = {problem.node for problem in problems if problem.node}
     files = [(problem.node or "", name) for problem in problems if (name := problem.file or problem.data_source)]
     names = sorted({name for _, name in files})
     phrases = [format_node_ids(node_ids)] if node_ids else []

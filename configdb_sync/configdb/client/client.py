@@ -108,7 +108,7 @@ class ConfigDBClient(BaseClient):
         return self._create(
             "/components",
             {"name": name, "resource_definitions": definitions},
-            lambda body: json_bodies.convert(body, Component),
+            lambda body: json_bodies.convert_body(body, Component),
             lambda: next((component for component in self.list_components() if component.name == name), None),
         )
 
@@ -207,7 +207,7 @@ class ConfigDBClient(BaseClient):
         new_definition = self._create(
             "/resource_definitions",
             {"name": name, "component_id": component_id, "content": None},
-            lambda body: json_bodies.convert(body, Definition),
+            lambda body: json_bodies.convert_body(body, Definition),
             find_oldest_definition,
         )
         # The server allows duplicate names. If another client added the same name concurrently, keep the older
@@ -259,7 +259,7 @@ class ConfigDBClient(BaseClient):
         environment = self._create(
             "/environments",
             {"id": env_id, "components": list(component_ids), "hierarchy_levels": list(level_names)},
-            lambda body: json_bodies.convert(body, EnvironmentBody).to_environment(is_new=True),
+            lambda body: json_bodies.convert_body(body, EnvironmentBody).to_environment(is_new=True),
             lambda: self.get_environment(env_id),
         )
         has_same_components = set(environment.components) == set(component_ids)

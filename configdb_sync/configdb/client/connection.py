@@ -173,7 +173,7 @@ class BaseClient:
             raise self._explain_not_found(error, env_id, levels, definition_id) from None
 
     def _convert_response[T](self, call: ApiCall, response: HttpResponse, response_type: type[T]) -> T:
-        return self._session.parse_response(call, response, lambda body: json_bodies.convert(body, response_type))
+        return self._session.parse_response(call, response, lambda body: json_bodies.convert_body(body, response_type))
 
     def _explain_not_found(
         self, error: NotFoundError, env_id: int, levels: LevelPath, definition_id: int | None

@@ -1,10 +1,9 @@
 """Handlers for environments and their hierarchy levels."""
 
-from collections import defaultdict
-
 from msgspec import UNSET
 from sqlalchemy import Connection, Executable, bindparam, delete, func, insert, select, update
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.configdb.client.model import EnvironmentBody
 from configdb_sync.configdb.server import schema
 from configdb_sync.configdb.server.api_types import (
@@ -158,11 +157,8 @@ def _build_environment_queries(environment_id: int | None) -> tuple[Executable, 
 def _fetch_environments(connection: Connection, environment_id: int | None = None) -> list[EnvironmentBody]:
     id_query, link_query, level_query = _build_environment_queries(environment_id)
     environment_ids = connection.scalars(id_query).all()
-    component_ids, level_names = defaultdict(list), defaultdict(list)
-    for link in connection.execute(link_query):
-        component_ids[link.environment_id].append(link.component_id)
-    for level in connection.execute(level_query):
-        level_names[level.environment_id].append(level.name)
+    component_ids = group_pairs((link.environment_id, link.component_id) for link in connection.execute(link_query))
+    level_names = group_pairs((level.environment_id, level.name) for level in connection.execute(level_query))
     return [EnvironmentBody(key, tuple(component_ids[key]), tuple(level_names[key])) for key in environment_ids]
 
 

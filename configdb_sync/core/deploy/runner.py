@@ -204,9 +204,8 @@ def _check_no_new_unverified(rollout: Rollout) -> None:
         if change != rollout.known_unverified.get(node_id)
     ]
     if node_ids:
-        nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
         raise PlanChangedError(
-            f"a Fuel deployment has synced unverified changes to {nodes} since this rollout started",
+            f"a Fuel deployment has synced unverified changes to {format_node_ids(node_ids)} since this rollout began",
             hint=f"to check the services and continue, {RETRY_HINT}",
             suggests_deploy=True,
         )

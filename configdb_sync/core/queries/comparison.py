@@ -7,7 +7,15 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent, dumps_canonical, is_json_equal
+from configdb_sync.basics.common.jsonvalues import (
+    ABSENT,
+    Document,
+    Json,
+    JsonOrAbsent,
+    dumps_canonical,
+    is_json_equal,
+    merge_recursively,
+)
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client import edits
@@ -111,22 +119,10 @@ def convert_to_fuel9_layout(nodes: Mapping[str, NodeDocuments]) -> dict[str, Nod
         if "astute" in documents:
             return documents
         other_documents = dict(documents)
-        base_document = _merge_recursively(other_documents.pop("node", {}), other_documents.pop("cluster", {}))
+        base_document = merge_recursively(other_documents.pop("cluster", {}), other_documents.pop("node", {}))
         return {**other_documents, "astute": base_document}
 
     return {node_id: convert_node(documents) for node_id, documents in nodes.items()}
-
-
-def _merge_recursively(upper: Document, lower: Document) -> Document:
-    """Merge two mappings recursively, giving precedence to ``upper``.
-
-    Unlike in Hiera's deep merge, lists are replaced rather than combined.
-    """
-    document = dict(lower)
-    for key, value in upper.items():
-        are_mappings = isinstance(value, Mapping) and isinstance(lower.get(key), Mapping)
-        document[key] = _merge_recursively(value, lower[key]) if are_mappings else value
-    return document
 
 
 def _list_data_sources(nodes: Mapping[str, NodeDocuments]) -> list[str]:

@@ -1,10 +1,10 @@
 """The result types of ``lookup``, ``find`` and ``compare``."""
 
-from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.truth import NoTruthValue
 from configdb_sync.basics.hiera.keys import KeyPath
@@ -144,8 +144,6 @@ class Comparison(NoTruthValue):
         ``rabbit``, there is instead one count for each of its direct subkeys, such as ``rabbit.user``.
         """
         depth = len(self.key or ()) + 1
-        keys_by_block = defaultdict(list)
-        for differences in self.keys:
-            keys_by_block[differences[0].data_source, differences[0].path[:depth]].append(differences)
+        keys_by_block = group_pairs(((key[0].data_source, key[0].path[:depth]), key) for key in self.keys)
         counts_by_block = {block: KeyCounts.from_keys(keys) for block, keys in keys_by_block.items()}
         return dict(sorted(counts_by_block.items(), key=lambda entry: sum(entry[1]), reverse=True))

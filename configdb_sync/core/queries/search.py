@@ -5,12 +5,12 @@ This module performs no I/O.
 
 import fnmatch
 import re
-from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache, partial
 
 from configdb_sync.basics.common.blocks import BlockMemo
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import (
     ABSENT,
     Document,
@@ -214,9 +214,7 @@ def group_matches(matches: Iterable[tuple[str, str, KeyPath, Json]]) -> list[Key
 
     For each key, the value found on the fewest nodes comes first.
     """
-    node_values_by_key = defaultdict(list)
-    for node_id, data_source, path, value in matches:
-        node_values_by_key[data_source, path].append((node_id, value))
+    node_values_by_key = group_pairs(((source, path), (node_id, value)) for node_id, source, path, value in matches)
     return [
         KeyMatch(data_source, path, group.value, group.nodes)
         for (data_source, path), node_values in node_values_by_key.items()

@@ -15,8 +15,8 @@ from typing import Annotated
 
 import msgspec
 
-from configdb_sync.basics.common.jsonvalues import Json, hash_value
-from configdb_sync.basics.common.redaction import describe_validation_error
+from configdb_sync.basics.common.jsonvalues import Json, hash_value, merge_recursively
+from configdb_sync.infrastructure.http.json_bodies import convert_body
 
 MASTER_UID = "master"
 """The uid of the Fuel Master. Nailgun has deployment data for it, but it is not a node of any environment."""
@@ -137,20 +137,11 @@ class DeploymentData:
         Custom common values are merged into the defaults. A node's custom values replace that node's defaults.
         """
         nodes = {node_id: custom.nodes.get(node_id, values) for node_id, values in self.nodes.items()}
-        return DeploymentData(_deep_merge(self.common, custom.common), nodes)
+        return DeploymentData(merge_recursively(self.common, custom.common), nodes)
 
     def merge_per_node(self) -> dict[str, Mapping[str, Json]]:
         """Return each node's complete data by node ID. Common values are shared between the nodes, not copied."""
-        return {node_id: _deep_merge(self.common, values) for node_id, values in self.nodes.items()}
-
-
-def _deep_merge(base: Mapping[str, Json], overrides: Mapping[str, Json]) -> dict[str, Json]:
-    """Return ``base`` updated with ``overrides``, merging nested dicts recursively."""
-    merged = dict(base)
-    for key, value in overrides.items():
-        existing = merged.get(key)
-        merged[key] = _deep_merge(existing, value) if isinstance(existing, dict) and isinstance(value, dict) else value
-    return merged
+        return {node_id: merge_recursively(self.common, values) for node_id, values in self.nodes.items()}
 
 
 @dataclass(frozen=True)
@@ -449,17 +440,6 @@ def parse_deployment_data(body: Json) -> DeploymentData:
         elif uid != MASTER_UID:
             raise ValueError("the deployment data includes a uid that is not a node ID")
     return DeploymentData(common_values, values_by_node)
-
-
-def convert_body[T](body: Json, schema: type[T], body_name: str) -> T:
-    """Convert ``body`` to ``schema``. Raises ``ValueError`` with a message that starts with ``body_name``."""
-    # msgspec's messages name only types and fields. That would change if a schema used an Enum or a Literal.
-    try:
-        return msgspec.convert(body, schema)
-    except msgspec.ValidationError as error:
-        raise ValueError(f"{body_name} is invalid: {describe_validation_error(error)}") from None
-    except UnicodeEncodeError:
-        raise ValueError(f"{body_name} contains invalid Unicode") from None
 
 
 def check_printable(**fields: str) -> None:

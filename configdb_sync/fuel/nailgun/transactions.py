@@ -17,7 +17,8 @@ import msgspec
 from configdb_sync.basics.common.jsonvalues import Json
 from configdb_sync.basics.common.wording import sanitize_line
 from configdb_sync.fuel.nailgun import model
-from configdb_sync.fuel.nailgun.model import MASTER_UID, UID_PATTERN, Id, Name, check_printable, convert_body
+from configdb_sync.fuel.nailgun.model import MASTER_UID, UID_PATTERN, Id, Name, check_printable
+from configdb_sync.infrastructure.http.json_bodies import convert_body
 
 PARENT_NAME = "deploy"
 _DRY_RUN_NAME = "dry_run_deployment"

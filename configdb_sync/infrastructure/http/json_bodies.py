@@ -55,14 +55,15 @@ def decode(response: HttpResponse, loads: Callable[[bytes], Json] = jsonvalues.l
         ) from None
 
 
-def convert[T](body: Json, target_type: type[T]) -> T:
+def convert_body[T](body: Json, schema: type[T], body_name: str = "the body") -> T:
     """Convert parsed JSON to a msgspec type. Raises ``ValueError`` with the invalid field and the expected type."""
+    # msgspec's messages name only types and fields. That would change if a schema used an Enum or a Literal.
     try:
-        return msgspec.convert(body, target_type, str_keys=True)
+        return msgspec.convert(body, schema, str_keys=True)
     except msgspec.ValidationError as error:
-        raise ValueError(f"the body has the wrong structure: {describe_validation_error(error)}") from None
+        raise ValueError(f"{body_name} is invalid: {describe_validation_error(error)}") from None
     except UnicodeError:
-        raise ValueError("the body contains invalid Unicode") from None
+        raise ValueError(f"{body_name} contains invalid Unicode") from None
 
 
 def extract_error_message(response: HttpResponse, *, secrets: bytes | None = None, token: str | None = None) -> str:

@@ -11,6 +11,7 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.exit_codes import ExitCode, get_exit_code
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.hints import shorten_message
 from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
@@ -206,7 +207,7 @@ def collect_deployment_findings(
         if not entries:
             continue
         subject = f"the reverted value of {name}" if all(entry.is_removed for entry in entries.values()) else name
-        text = f"{format_node_ids(sorted(entries, key=natural_sort_key))}: {subject} is synced but not deployed"
+        text = f"{format_node_ids(entries)}: {subject} is synced but not deployed"
         findings.append(Finding(environment_id, FindingKind.NOT_DEPLOYED, text, key=name, count=len(entries)))
     return findings
 
@@ -373,11 +374,8 @@ def find_failed(environment_id: int, problems_by_node: Mapping[str, Sequence[Con
     Errors that require a decision by the operator are skipped, because ``find_undecided`` reports them.
     """
     for node_id, node_problems in problems_by_node.items():
-        problems_by_source = defaultdict(list)
-        for error in node_problems:
-            if not isinstance(error, UnsafeError | UnknownOriginError):
-                problems_by_source[error.data_source].append(error)
-        for source, problems in problems_by_source.items():
+        errors = (error for error in node_problems if not isinstance(error, UnsafeError | UnknownOriginError))
+        for source, problems in group_pairs((error.data_source, error) for error in errors).items():
             suffix = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
             problem = Problem.from_error(problems[0], environment_id)
             yield Finding(

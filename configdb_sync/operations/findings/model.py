@@ -10,7 +10,6 @@ import msgspec
 from configdb_sync.basics.common.exit_codes import ExitCode
 from configdb_sync.basics.common.hints import add_environment
 from configdb_sync.basics.common.jsonvalues import hash_value
-from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.wording import format_names, format_node_ids
 from configdb_sync.core.overrides.model.holds import FAILURE_HINT
 
@@ -227,11 +226,7 @@ def describe_skipped_nodes(unchecked_ids: Collection[str], erased_ids: Collectio
     'nodes 2, 10: could not be checked; node 3: erased or new, and waiting for a deployment'
     """
     ids_by_text = {UNCHECKED_TEXT: set(unchecked_ids).difference(erased_ids), ERASED_TEXT: erased_ids}
-    return "; ".join(
-        f"{format_node_ids(sorted(node_ids, key=natural_sort_key))}: {text}"
-        for text, node_ids in ids_by_text.items()
-        if node_ids
-    )
+    return "; ".join(f"{format_node_ids(node_ids)}: {text}" for text, node_ids in ids_by_text.items() if node_ids)
 
 
 def describe_drift_choices(environment: object) -> str:

@@ -124,7 +124,7 @@ class OverrideFindings:
                 _was_examined_for_override(node, override) for node in other_nodes
             ):
                 first_message = next(iter(messages_by_node.values()))
-                text = f"{format_node_ids(list(messages_by_node))}: {first_message}"
+                text = f"{format_node_ids(messages_by_node)}: {first_message}"
                 if kind is FindingKind.OVERRIDE_WITHOUT_EFFECT:
                     text += "; change or remove the override"
                 yield self._build_finding(kind, text, override, count=len(messages_by_node))

@@ -209,8 +209,7 @@ def _combine(reasons: Sequence[Reason], *, is_synced: bool) -> StatusUpdate:
     for reason in ordered:
         node_ids_by_text[reason.text].update([reason.node] if reason.node else [])
     texts = [
-        f"{format_node_ids(sorted(node_ids, key=natural_sort_key))}: {text}" if node_ids else text
-        for text, node_ids in node_ids_by_text.items()
+        f"{format_node_ids(node_ids)}: {text}" if node_ids else text for text, node_ids in node_ids_by_text.items()
     ]
     # A file that no longer exists cannot be ACTIVE, but its removal may still wait for a deployment.
     is_unused = not is_synced and ordered[0].status is Status.ACTIVE

@@ -48,7 +48,7 @@ def iter_notes(export: StatusExport) -> Iterator[tuple[int, str]]:
 
 
 def _list_node_ids(findings: Iterable[Finding]) -> list[str]:
-    return list(dict.fromkeys(finding.node for finding in findings if finding.node))
+    return [finding.node for finding in findings if finding.node]
 
 
 def _explain_environment(status: EnvironmentStatus, export: StatusExport) -> Iterator[str]:
@@ -105,7 +105,7 @@ def _explain_keys(summary: DeploymentSummary | None, findings: Sequence[Finding]
         return
     if names := sorted({format_key(entry.key) for keys in summary.unread_keys.values() for entry in keys}):
         yield (
-            f"shadowed on {format_node_ids(list(summary.unread_keys))}: {format_names(names)}."
+            f"shadowed on {format_node_ids(summary.unread_keys)}: {format_names(names)}."
             " Hiera does not read the files of these overrides. `configdb-sync override list` shows the cause."
         )
     if any(finding.kind is FindingKind.PLUGIN_DISABLED for finding in findings):

@@ -64,7 +64,7 @@ def test_any_body_is_decoded_or_rejected(body: bytes, content_type: str) -> None
 def test_any_structure_is_converted_or_rejected(body: Any) -> None:
     assert get_error_message(lambda: model.parse_document(body)).isprintable()
     for response_type in RESPONSE_TYPES:
-        assert get_error_message(functools.partial(json_bodies.convert, body, response_type)).isprintable()
+        assert get_error_message(functools.partial(json_bodies.convert_body, body, response_type)).isprintable()
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def test_any_structure_is_converted_or_rejected(body: Any) -> None:
     ],
 )
 def test_wrong_types_are_rejected_without_revealing_values(body: Any, response_type: Any) -> None:
-    message = get_error_message(lambda: json_bodies.convert(body, response_type))
+    message = get_error_message(lambda: json_bodies.convert_body(body, response_type))
     assert message
     assert "CANARY" not in message
 
@@ -98,12 +98,14 @@ def test_api_objects_are_converted() -> None:
             {"id": 1, "name": "globals", "component_id": 1, "content": {"x": 1}},
         ],
     }
-    assert json_bodies.convert(body, Component).definitions == (Definition(1, "globals", 1), Definition(2, "b", 1))
+    assert json_bodies.convert_body(body, Component).definitions == (Definition(1, "globals", 1), Definition(2, "b", 1))
     body = {"id": 5, "components": [1], "hierarchy_levels": ["nodes"]}
-    assert json_bodies.convert(body, model.EnvironmentBody).to_environment() == StoredEnvironment(5, (1,), ("nodes",))
-    assert json_bodies.convert({"a\ud800": [10**30, "/"]}, model.LookupResult) == {"a\ud800": (10**30, "/")}
+    assert json_bodies.convert_body(body, model.EnvironmentBody).to_environment() == StoredEnvironment(
+        5, (1,), ("nodes",)
+    )
+    assert json_bodies.convert_body({"a\ud800": [10**30, "/"]}, model.LookupResult) == {"a\ud800": (10**30, "/")}
     body = {"3": {"values": "a", "overrides": "b", "effective": "c"}}
-    assert json_bodies.convert(body, model.EtagsByDefinition) == {3: Etags("a", "b", "c")}
+    assert json_bodies.convert_body(body, model.EtagsByDefinition) == {3: Etags("a", "b", "c")}
 
 
 @pytest.mark.parametrize(

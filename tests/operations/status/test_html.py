@@ -138,14 +138,6 @@ def test_format_duration(seconds: float | None, text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("number", "text"),
-    [(None, ""), (0, "0 B"), (999, "999 B"), (1500, "1.5 kB"), (20_000_000, "20.0 MB"), (10**17, "100000 TB")],
-)
-def test_format_size(number: int | None, text: str) -> None:
-    assert html.format_size(number) == text
-
-
-@pytest.mark.parametrize(
     ("seconds_ago", "text"),
     [(5, "just now"), (300, "5 min ago"), (7200, "2 hours ago"), (86400, "1 day ago"), (-60, "just now")],
 )

@@ -111,5 +111,4 @@ def describe_missing_probe(node_ids: Collection[str]) -> str:
 
     The operator must specify the command again. It is never stored, because it may contain a secret.
     """
-    nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
-    return f"the `check` command from an earlier rollout has not succeeded for {nodes}"
+    return f"the `check` command from an earlier rollout has not succeeded for {format_node_ids(node_ids)}"

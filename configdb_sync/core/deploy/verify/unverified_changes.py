@@ -17,7 +17,6 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from configdb_sync.basics.common.masking import Masker
-from configdb_sync.basics.common.sorting import natural_sort_key
 from configdb_sync.basics.common.wording import format_names, format_node_ids, sanitize_line
 from configdb_sync.basics.hiera.keys import KeyPath, format_key
 from configdb_sync.basics.hiera.option_consumers import list_affected_programs
@@ -85,8 +84,7 @@ def describe_unverified_keys(keys: Iterable[tuple[Node, KeyPath]], rule_set: Rul
         for key, authors in sorted(authors_by_key.items())
         if key not in implied_keys
     )
-    nodes = format_node_ids(sorted(node_ids, key=natural_sort_key))
-    return f"this deployment applies changes that no rollout has verified on {nodes}: {changes}"
+    return f"this deployment applies changes that no rollout has verified on {format_node_ids(node_ids)}: {changes}"
 
 
 def find_likely_causes(changes: Mapping[str, UnverifiedChange], down: Mapping[str, frozenset[str]]) -> KeyDigests:

@@ -264,7 +264,7 @@ class HoldEditor:
             _LOG.warning(
                 "the deployed value of %s is not on record for %s, so the value in the Hiera files is held",
                 format_key(self._masker.mask_path(key)),
-                format_node_ids(sort_ids(self._deployed.missing[key])),
+                format_node_ids(self._deployed.missing[key]),
             )
 
     def _hold_again(self, node_ids: Collection[str]) -> None:

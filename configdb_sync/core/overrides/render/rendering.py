@@ -96,7 +96,7 @@ class Rendering:
     def applied(self) -> Mapping[str, Sequence[Rule]]:
         """The rules that are neither blocked nor ignored, by top-level key."""
         rules = (rule for rule in self.rules if rule not in self.blocked and rule not in self.ignored)
-        return _group_by_top_level_key(rules)
+        return dict(group_pairs((rule.key[0], rule) for rule in rules))
 
     @cached_property
     def applied_index(self) -> KeyIndex[Rule]:
@@ -321,12 +321,12 @@ def render_overrides(data: NodeData, leaves: Iterable[Rule], raw_rules: Iterable
         if data.has_key(rule.key[0]) and rule.data_source and rule.data_source in data.values:
             raw_sources[rule.key[0]].add(rule.data_source)
     data = data if raw_sources == data.raw_sources else replace(data, raw_sources=dict(raw_sources))
-    rules_by_key = _group_by_top_level_key(rules)
+    rules_by_key = group_pairs((rule.key[0], rule) for rule in rules)
     documents: dict[str, dict[str, Json]] = defaultdict(dict)
     blocked: dict[Rule, str] = {}
     implied: dict[tuple[str, KeyPath], Rule] = {}
     for key in {**rules_by_key, **raw_sources}:
-        usable_rules, conflicts = _suspend_conflicting_rules(data, rules_by_key.get(key, []))
+        usable_rules, conflicts = _suspend_conflicting_rules(data, rules_by_key[key])
         blocks, failures = apply_rules(data, key, usable_rules)
         blocked |= conflicts | failures
         if key == CONFIGURATION_KEY:
@@ -681,7 +681,3 @@ def _is_already_rendered(data: NodeData, rule: Rule, key: KeyPath) -> bool:
     sources = _choose_sources(data, blocks, rule)
     stored_values = (get_block_value(blocks.get(source, ABSENT), key) for source in sources)
     return all(is_json_equal(strip_ensure_present(key, stored_value), value) for stored_value in stored_values)
-
-
-def _group_by_top_level_key(rules: Iterable[Rule]) -> dict[str, list[Rule]]:
-    return dict(group_pairs((rule.key[0], rule) for rule in rules))

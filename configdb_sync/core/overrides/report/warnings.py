@@ -115,13 +115,13 @@ def format_warnings(warnings: Mapping[OverrideWarning, Iterable[str]]) -> list[s
 
     The first warning of each kind precedes all others, so that a shortened list still shows every kind of problem.
     """
-    node_ids: dict[tuple[WarningKind, str], dict[str, None]] = defaultdict(dict)
+    node_ids: dict[tuple[WarningKind, str], set[str]] = defaultdict(set)
     summaries = _summarize_globals_warnings(warnings)
     for warning, ids in warnings.items():
-        node_ids[warning.kind, summaries.get(warning, warning.message)] |= dict.fromkeys(ids)
+        node_ids[warning.kind, summaries.get(warning, warning.message)].update(ids)
     lines_by_kind = defaultdict(list)
     for (kind, message), unique_ids in node_ids.items():
-        lines_by_kind[kind].append(f"{message} ({format_node_ids(list(unique_ids))})" if unique_ids else message)
+        lines_by_kind[kind].append(f"{message} ({format_node_ids(unique_ids)})" if unique_ids else message)
     groups = lines_by_kind.values()
     return [*(lines[0] for lines in groups), *(line for lines in groups for line in lines[1:])]
 

@@ -32,6 +32,7 @@ from configdb_sync.basics.common.names import (
     LevelPath,
     parse_level_path,
 )
+from configdb_sync.basics.common.optional_steps import log_errors
 from configdb_sync.basics.common.suggestions import suggest_names
 from configdb_sync.basics.hiera import hierarchy
 from configdb_sync.basics.hiera.layers import LayerBuilder
@@ -58,7 +59,6 @@ from configdb_sync.core.overrides.store.archive import HistoryArchive
 from configdb_sync.core.overrides.store.old_raw_blocks import OldRawBlocks
 from configdb_sync.errors import (
     ConcurrentChangeError,
-    ConfigDBSyncError,
     NodeError,
     PreconditionError,
     SettingsError,
@@ -266,11 +266,9 @@ class OverrideStorage:
             return is_json_equal(current_document, previous)
 
         if has_history_entry and rule_set.changes_to_archive:
-            try:
+            # After an error, the changes stay in the rules document, and the next change tries again.
+            with log_errors("could not archive the older changes in the history"):
                 rule_set = self.archive.add(rule_set, is_current)
-            except ConfigDBSyncError as error:
-                # The changes stay in the rules document, and the next change tries again.
-                _LOG.warning("could not archive the older changes in the history: %s", error)
         if etag is None and not is_current():
             return False
         document = rule_set.trim_history().to_document()

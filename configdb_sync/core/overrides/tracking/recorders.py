@@ -4,14 +4,13 @@ A tracking error never makes the sync or the change fail. Instead, the stored nu
 keys are treated as outdated, and are recomputed when they are next needed. See ``count_validity``.
 """
 
-import logging
 import threading
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step, log_errors
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.keys import KeyPath
 from configdb_sync.configdb.client.client import ConfigDBClient
@@ -22,7 +21,6 @@ from configdb_sync.core.overrides.tracking.observations import ChangedNode, Node
 from configdb_sync.core.overrides.tracking.states import KeyCheck, TrackedNode
 from configdb_sync.core.overrides.tracking.tracker import DeploymentTracker
 from configdb_sync.core.overrides.tracking.transitions import add_sync
-from configdb_sync.errors import ConfigDBSyncError
 lazy from configdb_sync.core.overrides.tracking.fuel_history import (
     find_first_usable_id,
     find_nodes_awaiting_main_stage,
@@ -32,8 +30,6 @@ lazy from configdb_sync.fuel.nailgun.transactions import find_running_id
 
 if TYPE_CHECKING:
     from configdb_sync.fuel.nailgun.client import NailgunClient
-
-_LOG = logging.getLogger(__name__)
 
 
 def log_tracking_errors() -> AbstractContextManager[None]:
@@ -174,16 +170,11 @@ class SyncTracker:
                 ``NodeObservation.running_id``; the ``watched`` nodes whose files Fuel may have rewritten since their
                 last sync; and the ``restored`` nodes whose last deployment ended before the ``main`` stage.
         """
-        try:
+        with log_errors("cannot read Nailgun's history, so the keys show as deployed only after a later deployment"):
             if self.nailgun is not None:
                 transactions = self.nailgun.list_transactions(self.tracker.environment_id)
                 wiped_ids = find_wiped_nodes(self.nailgun, transactions, watched)
                 awaiting_ids = find_nodes_awaiting_main_stage(self.nailgun, transactions, restored)
                 running_id = find_running_id(transactions) if self.stage is Stage.MAIN else 0
                 return find_first_usable_id(transactions, self.stage), running_id, wiped_ids, awaiting_ids
-        except ConfigDBSyncError as error:
-            _LOG.warning(
-                "cannot read Nailgun's history, so the keys will not show as deployed until a later deployment: %s",
-                error,
-            )
         return None, 0, watched, ()

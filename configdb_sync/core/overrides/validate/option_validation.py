@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import ABSENT, JsonOrAbsent
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -202,9 +203,8 @@ def describe_unreached_daemons(query: OptionQuery, facts: OptionFacts, planned: 
 
     Each warning lists the affected daemons and suggests a fix.
     """
-    names_by_place = defaultdict(list)
-    for daemon, winner in find_unreached_daemons(facts, query.texts, planned).items():
-        names_by_place[winner.path, winner.title].append(daemon.name)
+    winners = find_unreached_daemons(facts, query.texts, planned)
+    names_by_place = group_pairs(((winner.path, winner.title), daemon.name) for daemon, winner in winners.items())
     for (path, title), names in names_by_place.items():
         resource_type = next((name for name, file in OPTION_FILES.items() if file.path == path), None)
         advice = f"set {ServiceOption(resource_type, title)}" if resource_type else "remove that line"

@@ -4,13 +4,13 @@ This module performs no I/O.
 """
 
 import re
-from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import partial, reduce
 from itertools import chain, starmap
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import ABSENT, Document, Json, JsonOrAbsent
 from configdb_sync.basics.common.masking import is_secret_path
 from configdb_sync.basics.common.names import CONFIGURATION_KEY
@@ -101,14 +101,11 @@ def check_proposal(proposal: Proposal, inventory: Inventory, data_sources: Colle
 
 def check_services(proposals: Iterable[Proposal], nodes: Sequence[NodeData]) -> None:
     """Raise ``InvalidRuleError`` if a rule sets an option for a service that is on none of the selected nodes."""
-    pairs_by_key: dict[KeyPath, list[tuple[NodeData, Rule]]] = defaultdict(list)
-    for proposal in proposals:
-        if not proposal.new_node:
-            rule = proposal.rule
-            pairs_by_key[rule.key] += [(data, rule) for data in nodes if rule.scope.matches(data.node)]
-    for key, pairs in pairs_by_key.items():
-        if pairs and all(is_for_missing_service(data, rule) for data, rule in pairs):
-            node_ids = format_node_ids(list(dict.fromkeys(data.node.id for data, _ in pairs)))
+    rules = (proposal.rule for proposal in proposals if not proposal.new_node)
+    matches = ((rule.key, (data, rule)) for rule in rules for data in nodes if rule.scope.matches(data.node))
+    for key, pairs in group_pairs(matches).items():
+        if all(is_for_missing_service(data, rule) for data, rule in pairs):
+            node_ids = format_node_ids(data.node.id for data, _ in pairs)
             raise InvalidRuleError(
                 f"{format_key(key)} would reach no node: its service has not been seen on {node_ids}",
                 hint="select nodes that run the service. If the service was just installed, sync the nodes first."

@@ -3,12 +3,12 @@
 This module controls the flow. ``option_validation`` turns the nodes' responses into errors and warnings.
 """
 
-from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Protocol
 
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import is_json_equal
 from configdb_sync.core.overrides.model.history_entries import Change
 from configdb_sync.core.overrides.model.rules import Rule
@@ -71,10 +71,8 @@ def check_and_change[ResultT: ChangeResult](
         result = interruption.args[0]
     if not needs_check(result):
         return result
-    queries = defaultdict(list)
-    for status, query in _iter_queries(result.statuses):
-        for node_id in status.nodes:
-            queries[node_id].append(query)
+    status_queries = _iter_queries(result.statuses)
+    queries = group_pairs((node_id, query) for status, query in status_queries for node_id in status.nodes)
     inspection = nodes.inspect_options(queries)
     warnings = _check_values(result, inspection)
     if nodes.can_inspect:

@@ -10,7 +10,6 @@ also tend to edit files right after a failed deployment. Two kinds of evidence d
 
 import logging
 import threading
-from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
@@ -18,6 +17,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from configdb_sync.basics.common.clock import Clock
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.stages import Stage
 from configdb_sync.basics.hiera.layers import is_plugin_file
 from configdb_sync.core.overrides.render.derived_values import GLOBALS
@@ -158,9 +158,8 @@ class DeploymentHistory:
         """Return a node's file-writing tasks, even if they were skipped. A node outside the deployment has none."""
         if deployment.id not in self._task_runs:
             # A deployment changes the files of many nodes, and one request covers 50 of them.
-            self._task_runs[deployment.id] = defaultdict(list)
-            for run in self._fetch_task_runs(deployment, self.node_ids, REWRITING_TASKS):
-                self._task_runs[deployment.id][run.node].append(run)
+            runs = self._fetch_task_runs(deployment, self.node_ids, REWRITING_TASKS)
+            self._task_runs[deployment.id] = group_pairs((run.node, run) for run in runs)
         return self._task_runs[deployment.id][node_id]
 
     def _fetch_task_runs(

@@ -107,18 +107,6 @@ def format_duration(seconds: float | None) -> str:
     return f"{minutes} min {seconds} s" if minutes else f"{seconds} s"
 
 
-def format_size(byte_count: int | None) -> str:
-    """Format a size, such as ``512 B`` or ``1.5 kB``."""
-    if byte_count is None:
-        return ""
-    size, unit = float(byte_count), "B"
-    for unit in ("B", "kB", "MB", "GB", "TB"):
-        if size < 1000 or unit == "TB":
-            break
-        size /= 1000
-    return f"{size:.0f} {unit}" if unit == "B" or size >= 100 else f"{size:.1f} {unit}"
-
-
 def _format_time(time: datetime | str) -> str:
     """Format a time or an ISO 8601 string in UTC, to the second."""
     time = datetime.fromisoformat(time) if isinstance(time, str) else time
@@ -233,7 +221,6 @@ def get_jinja_environment() -> Environment:
         "breakable": allow_breaks_between_words,
         "wrappable": allow_breaks_in_long_words,
         "duration": format_duration,
-        "size": format_size,
         "time": _format_time,
         "age": format_age,
         "with_environment": add_environment,
