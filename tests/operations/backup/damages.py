@@ -1,6 +1,7 @@
 """Ways in which the files of a state can be damaged."""
 
 import functools
+import re
 import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -52,7 +53,9 @@ def overwrite_table(path: Path) -> None:
 
 
 def overwrite_schema(path: Path) -> None:
-    overwrite(path, path.read_bytes().index(f"CREATE TABLE {MAIN_TABLES[path.name]} ".encode()) + 7, 5)
+    # The free space of a page that SQLite has split may hold a stale copy of the statement.
+    for match in re.finditer(f"CREATE TABLE {MAIN_TABLES[path.name]} ".encode(), path.read_bytes()):
+        overwrite(path, match.start() + 7, 5)
 
 
 def flip_values(path: Path, table: str, column: str) -> None:
