@@ -142,8 +142,7 @@ class Outbox:
             failure = str(error)
         is_this_entry = OUTBOX.c.number == row.number
         record_failure = sa.update(OUTBOX).where(is_this_entry).values(tries=OUTBOX.c.tries + 1, failure=failure)
-        statement = sa.delete(OUTBOX).where(is_this_entry) if failure is None else record_failure
-        self.registry.database.write(lambda connection: connection.execute(statement))
+        self.registry.database.execute(sa.delete(OUTBOX).where(is_this_entry) if failure is None else record_failure)
         failpoints.hit("outbox-done")
         return OutboxResult(row.environment, tuple(actions), failure)
 

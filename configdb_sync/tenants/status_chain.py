@@ -279,7 +279,7 @@ class PollThrottle:
     def record_result(self, path: ResourcePath, *, is_fresh: bool) -> None:
         """Record whether all remote drivers responded."""
         statement = sa.update(STATUS_POLLS).where(STATUS_POLLS.c.path_digest == _hash_path(path)).values(fresh=is_fresh)
-        self.database.write(lambda connection: connection.execute(statement))
+        self.database.execute(statement)
 
     def _delete_old_rows(self, max_age: float) -> None:
         """Delete the rows of paths that have not been polled for ``max_age`` seconds. Runs at most once per hour."""
@@ -287,8 +287,7 @@ class PollThrottle:
             return
         self._pruned_at = self.clock.monotonic()
         cutoff = read_microseconds(self.clock) - int(max_age * MICROSECONDS_PER_SECOND)
-        statement = sa.delete(STATUS_POLLS).where(STATUS_POLLS.c.polled_at < cutoff)
-        self.database.write(lambda connection: connection.execute(statement))
+        self.database.execute(sa.delete(STATUS_POLLS).where(STATUS_POLLS.c.polled_at < cutoff))
 
 
 def _hash_path(path: ResourcePath) -> str:

@@ -22,8 +22,6 @@ from importlib.metadata import entry_points
 from pathlib import Path
 from typing import Any
 
-from cachetools import TTLCache
-
 from configdb_sync.basics.common.clock import Clock
 from configdb_sync.basics.common.private_files import has_trusted_owner
 from configdb_sync.basics.common.threads import start_thread
@@ -47,8 +45,6 @@ MAX_DEADLINE_SECONDS = 60.0
 MAX_CONCURRENT_POLLS = 4
 """The maximum number of threads per driver, including hung threads."""
 _LOAD_SECONDS = 30.0
-_DEFINITION_CACHE_SECONDS = 5.0
-_MAX_CACHED_ENVIRONMENTS = 1000
 
 
 @dataclass(frozen=True)
@@ -173,38 +169,23 @@ class ConfigDBDriver(StatusDriver):
 
     def __init__(self, services: DriverServices) -> None:
         super().__init__(services)
-        self._lock = threading.Lock()
-        self._definition_ids: TTLCache[int, frozenset[int]] = TTLCache(
-            _MAX_CACHED_ENVIRONMENTS, _DEFINITION_CACHE_SECONDS, timer=services.clock.monotonic
-        )
-        self._poll = threading.local()
+        self._poll_cache = threading.local()
 
     def begin(self) -> None:
-        """Look for outside changes again, once for each environment."""
-        self._poll.checked_ids = set()
+        """Check each environment once in a poll."""
+        self._poll_cache.check_environment = cache(self._check_environment)
 
     def get_data_source_status(self, context: StatusContext) -> StatusContext:
         """Report ERROR if the definition is missing. Raises ``ConfigDBError`` if ConfigDB is unavailable."""
-        environment = context.path.environment
-        assert environment is not None
-        if context.definition is None:
-            return context
-        if environment not in self._poll.checked_ids:
-            self._poll.checked_ids.add(environment)
-            self.services.track_outside_changes(self.services.get_client(), environment)
-        with self._lock:
-            definition_ids = self._definition_ids.get(environment, frozenset())
-        # On a cache miss, query ConfigDB again, because the definition may have been created recently.
-        if context.definition not in definition_ids:
-            definition_ids = self._fetch_definition_ids(environment)
-            with self._lock:
-                self._definition_ids[environment] = definition_ids
-        if context.definition in definition_ids:
+        check_environment = self._poll_cache.check_environment
+        if context.definition is None or context.definition in check_environment(context.path.environment):
             return context
         return context.with_status(Status.ERROR, f"resource definition {context.definition} is missing from ConfigDB")
 
-    def _fetch_definition_ids(self, environment_id: int) -> frozenset[int]:
+    def _check_environment(self, environment_id: int) -> frozenset[int]:
+        """Track the outside changes to an environment, and return the IDs of its definitions."""
         client = self.services.get_client()
+        self.services.track_outside_changes(client, environment_id)
         remote_environment = client.get_environment(environment_id)
         if remote_environment is None:
             return frozenset()

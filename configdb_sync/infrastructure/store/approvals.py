@@ -206,7 +206,7 @@ class Approvals:
         query = sa.select(WITHHELD.c.digest, WITHHELD.c.changes).where(
             is_approved, in_environment, WITHHELD.c.consumed_by.is_(None)
         )
-        rows = self._database.read(lambda connection: connection.execute(query).all())
+        rows = self._database.fetch_all(query)
         changes = frozenset(change for row in rows if row.changes is not None for change in decode_changes(row.changes))
         return ApprovedChanges(changes, frozenset(row.digest for row in rows if row.changes is None))
 

@@ -12,7 +12,7 @@ import copy
 import functools
 import itertools
 import weakref
-from collections.abc import Callable, Collection, Hashable, Iterator, Mapping
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
@@ -228,6 +228,10 @@ class Database:
 
         return self._run_with_retries(try_read, retry_on_conflict=False)
 
+    def fetch_all(self, query: sa.Executable, parameters: Mapping[str, Any] | None = None) -> Sequence[Any]:
+        """Return the rows of a single query. See ``read``."""
+        return self.read(lambda connection: connection.execute(query, parameters).all())
+
     def read_version(self) -> object:
         """Return a value that changes whenever anyone commits a change, and sometimes without a change."""
 
@@ -269,6 +273,10 @@ class Database:
                 raise self.error_factory() from error.__cause__
 
         return self._run_with_retries(try_write, retry_on_conflict=retry_on_conflict)
+
+    def execute(self, statement: sa.Executable, rows: Sequence[Mapping[str, Any]] | None = None) -> None:
+        """Run a single statement in its own transaction, once for each of ``rows`` if they are given. See ``write``."""
+        self.write(lambda connection: connection.execute(statement, rows))
 
     def check_health(self) -> Literal["ok", "disk-full"]:
         """Return ``disk-full`` if the database can be read but has no space to grow. No data is changed.

@@ -39,5 +39,4 @@ class ErasedNodeStore:
     def update(self, node_ids: Collection[str], *, is_erased: bool) -> None:
         """Set or clear the mark. Nodes that no sync has listed are ignored, because nothing is stored about them."""
         is_selected = sa.and_(NODES.c.environment == self.environment_id, NODES.c.node.in_(node_ids))
-        statement = sa.update(NODES).where(is_selected).values(erased=is_erased)
-        self.database.write(lambda connection: connection.execute(statement))
+        self.database.execute(sa.update(NODES).where(is_selected).values(erased=is_erased))

@@ -182,7 +182,7 @@ class Lease:
         statement = sa.delete(LEASES).where(self._build_own_row_filter())
         # The lease expires by itself, and an error must not hide the result of the work.
         with suppress(ConfigDBSyncError):
-            self.database.write(lambda connection: connection.execute(statement))
+            self.database.execute(statement)
 
     @contextmanager
     def keep_alive(self) -> Iterator[None]:

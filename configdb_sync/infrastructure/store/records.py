@@ -289,8 +289,7 @@ class RecordStore:
 
     def _read_bodies(self, node_id: str) -> dict[str, bytes]:
         parameters = {**self._scope, "node": node_id}
-        rows = self._database.read(lambda connection: connection.execute(_SELECT_LOCAL_RECORDS, parameters).all())
-        return {row.data_source: row.body for row in rows}
+        return {row.data_source: row.body for row in self._database.fetch_all(_SELECT_LOCAL_RECORDS, parameters)}
 
     def load_newer(self, node_id: str) -> dict[str, NewerRecord]:
         """Return the node's sync records from other stores, if they are newer than the records in this store.
@@ -299,8 +298,7 @@ class RecordStore:
         another environment, for example, its files still contain the old overrides, and only the old store has a record
         of them. The result is keyed by data source.
         """
-        rows = self._database.read(lambda connection: connection.execute(_SELECT_ALL_RECORDS, {"node": node_id}).all())
-        newest_rows = {row.data_source: row for row in rows}
+        newest_rows = {row.data_source: row for row in self._database.fetch_all(_SELECT_ALL_RECORDS, {"node": node_id})}
         source, environment_id = self._scope["source"], self._scope["environment"]
         return {
             data_source: NewerRecord(decode_record(row.body), row.environment != environment_id, row.source != source)
@@ -332,20 +330,15 @@ class RecordStore:
 
     def save_fqdns(self, fqdns: Mapping[str, str]) -> None:
         """Store the FQDN of each node, by node ID."""
-        in_scope = self._build_scope_filter(NODES)
-
-        rows = self._database.read(
-            lambda connection: connection.execute(sa.select(NODES.c.node, NODES.c.fqdn).where(in_scope)).all()
-        )
-        stored_fqdns = {row.node: row.fqdn for row in rows}
+        query = sa.select(NODES.c.node, NODES.c.fqdn).where(self._build_scope_filter(NODES))
+        stored_fqdns = {row.node: row.fqdn for row in self._database.fetch_all(query)}
         changed_fqdns = {node_id: fqdn for node_id, fqdn in fqdns.items() if stored_fqdns.get(node_id) != fqdn}
         self._replace_node_rows(NODES, "fqdn", changed_fqdns, run=self._run_id)
 
     def load_fingerprints(self) -> dict[str, bytes]:
         """Return the fingerprints by node ID. A fingerprint lets a sync skip a node if nothing has changed."""
         query = sa.select(FINGERPRINTS.c.node, FINGERPRINTS.c.body).where(self._build_scope_filter(FINGERPRINTS))
-        rows = self._database.read(lambda connection: connection.execute(query).all())
-        return {row.node: row.body for row in rows}
+        return {row.node: row.body for row in self._database.fetch_all(query)}
 
     def save_fingerprints(self, fingerprints: Mapping[str, bytes]) -> None:
         """Store the fingerprints that let the next sync skip unchanged nodes. The mapping is keyed by node ID."""
@@ -433,7 +426,7 @@ def load_added_keys(database: Database, environment_id: int) -> set[tuple[str, K
     query = sa.select(RECORDS.c.data_source, RECORDS.c.body).where(RECORDS.c.environment == environment_id)
     return {
         (row.data_source, key)
-        for row in database.read(lambda connection: connection.execute(query).all())
+        for row in database.fetch_all(query)
         for key, value in decode_record(row.body).values_before_edits.items()
         if value is ABSENT
     }
@@ -453,14 +446,13 @@ def _load_newest_records(database: Database, environment_id: int, node_id: str) 
         .where(RECORDS.c.environment == environment_id, RECORDS.c.node == node_id)
         .order_by(RECORDS.c.number)
     )
-    rows = database.read(lambda connection: connection.execute(query).all())
-    return {row.data_source: decode_record(row.body) for row in rows}
+    return {row.data_source: decode_record(row.body) for row in database.fetch_all(query)}
 
 
 def load_fqdns(database: Database, environment_id: int) -> dict[str, tuple[str, ...]]:
     """Return all FQDNs that syncs have recorded for each node of an environment, by node ID."""
     query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment_id)
-    rows = database.read(lambda connection: connection.execute(query.order_by(NODES.c.source)).all())
+    rows = database.fetch_all(query.order_by(NODES.c.source))
     fqdns: dict[str, tuple[str, ...]] = {}
     for row in rows:
         fqdns[row.node] = (*fqdns.get(row.node, ()), row.fqdn)

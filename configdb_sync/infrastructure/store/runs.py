@@ -406,17 +406,6 @@ class RunStore:
         """
         return self._fetch_runs(_select_stages(environment_id))
 
-    def get_latest_by_environment(self, environment_ids: Collection[int]) -> dict[int, StoredRun]:
-        """Return the latest run of each environment, keyed by ID. Environments without runs are omitted."""
-        other_runs = RUNS.alias("other")
-        latest_number = sa.select(sa.func.max(other_runs.c.number)).where(
-            other_runs.c.environment == RUNS.c.environment
-        )
-        query = sa.select(RUNS).where(
-            RUNS.c.environment.in_(sorted(environment_ids)), RUNS.c.number == latest_number.scalar_subquery()
-        )
-        return {run.environment: run for run in self._fetch_runs(query)}
-
     def count_failed_nodes(self, run_ids: Collection[str]) -> dict[str, int]:
         """Return the number of failed nodes by run ID. Runs without failures are omitted."""
         query = (
@@ -424,7 +413,7 @@ class RunStore:
             .where(RUN_NODES.c.run.in_(sorted(run_ids)), RUN_NODES.c.outcome == FAILED)
             .group_by(RUN_NODES.c.run)
         )
-        return {row.run: row.node_count for row in self._fetch_rows(query)}
+        return {row.run: row.node_count for row in self._database.fetch_all(query)}
 
     def get_environment_name(self, environment_id: int) -> str | None:
         """Return an environment's name in the Fuel UI as of the last sync that queried Nailgun, or None."""
@@ -435,7 +424,7 @@ class RunStore:
     def list_environments(self) -> list[int]:
         """Return the environments that have stored runs."""
         query = sa.select(RUNS.c.environment).distinct().order_by(RUNS.c.environment)
-        return [row.environment for row in self._fetch_rows(query)]
+        return [row.environment for row in self._database.fetch_all(query)]
 
     def list_synced_environments(self) -> set[int]:
         """Return the IDs of the environments in which at least one node has been synced.
@@ -452,20 +441,22 @@ class RunStore:
             .group_by(RUNS.c.source)
             .order_by(sa.func.max(RUNS.c.number).desc())
         )
-        return [row.source for row in self._fetch_rows(query)]
+        return [row.source for row in self._database.fetch_all(query)]
 
     def get_last_sync_times(self, environment_id: int) -> dict[str, datetime]:
         """Return the start time of each node's last successful run, by node ID."""
-        rows = self._fetch_rows(_select_last_syncs(environment_id, RUNS.c.started))
+        rows = self._database.fetch_all(_select_last_syncs(environment_id, RUNS.c.started))
         return {node_id: datetime.fromtimestamp(started, UTC) for node_id, started in rows}
 
     def get_last_sync_numbers(self, environment_id: int, source: str) -> dict[str, int]:
         """Return the number of each node's last successful run from a source location, by node ID."""
-        return dict(self._fetch_rows(_select_last_syncs(environment_id, RUNS.c.number).where(RUNS.c.source == source)))
+        return dict(
+            self._database.fetch_all(_select_last_syncs(environment_id, RUNS.c.number).where(RUNS.c.source == source))
+        )
 
     def get_node_outcomes(self, run_id: str) -> dict[str, str]:
         """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""
-        return {row.node: row.outcome for row in self._fetch_rows(_select_node_outcomes(run_id))}
+        return {row.node: row.outcome for row in self._database.fetch_all(_select_node_outcomes(run_id))}
 
     def get_awaited_runs(self, environment_id: int) -> dict[str, StoredRun]:
         """Return the sync run that each node is waiting for, keyed by node ID.
@@ -477,7 +468,7 @@ class RunStore:
         if not runs:
             return {}
         query = sa.select(RUN_NODES.c.node, RUN_NODES.c.run).where(RUN_NODES.c.run.in_(list(runs)), IS_WAITING)
-        return {row.node: runs[row.run] for row in self._fetch_rows(query)}
+        return {row.node: runs[row.run] for row in self._database.fetch_all(query)}
 
     def find_running(self, environment_id: int) -> StoredRun | None:
         """Return the environment's active run, or None."""
@@ -507,7 +498,7 @@ class RunStore:
         query = sa.select(*(RUN_NODES.c[column.name] for column in fields(RunNode))).where(
             RUN_NODES.c.run == run_id, ~IS_WAITING
         )
-        run_nodes = [RunNode(*row) for row in self._fetch_rows(query)]
+        run_nodes = [RunNode(*row) for row in self._database.fetch_all(query)]
         return sorted(run_nodes, key=lambda run_node: natural_sort_key(run_node.node))
 
     def get_report(self, run_id: str) -> Mapping[str, Any] | None:
@@ -515,9 +506,6 @@ class RunStore:
         query = sa.select(RUN_REPORTS.c.body).where(RUN_REPORTS.c.run == run_id)
         body = self._database.read(lambda connection: connection.execute(query).scalar())
         return None if body is None else decompress_json(body)
-
-    def _fetch_rows(self, query: sa.Select[*tuple[Any, ...]]) -> Sequence[Any]:
-        return self._database.read(lambda connection: connection.execute(query).all())
 
     def _fetch_runs(self, query: sa.Select[*tuple[Any, ...]]) -> list[StoredRun]:
         def read_runs(connection: Connection) -> list[StoredRun]:
@@ -546,4 +534,4 @@ def detach_runs_from_deployments(database: Database) -> None:
 
     The backup lacks the stages of later deployments, which would otherwise appear to have been skipped.
     """
-    database.write(lambda connection: connection.execute(sa.update(RUNS).values(deployment=None)))
+    database.execute(sa.update(RUNS).values(deployment=None))

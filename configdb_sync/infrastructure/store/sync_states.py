@@ -68,14 +68,13 @@ def save_unchecked_ids(database: Database, environment_id: int, skipped_ids: set
     old_ids = read_unchecked_ids(database, environment_id)
     if changed_ids := (skipped_ids - old_ids) | (examined_ids & old_ids):
         is_changed = sa.and_(NODES.c.environment == environment_id, NODES.c.node.in_(changed_ids))
-        statement = sa.update(NODES).where(is_changed).values(unchecked=NODES.c.node.in_(skipped_ids))
-        database.write(lambda connection: connection.execute(statement))
+        database.execute(sa.update(NODES).where(is_changed).values(unchecked=NODES.c.node.in_(skipped_ids)))
 
 
 def mark_all_unchecked(database: Database, environment_id: int | None = None) -> None:
     """Record that the files of one or all environments may have changed since they were last examined."""
     is_selected = sa.true() if environment_id is None else NODES.c.environment == environment_id
-    database.write(lambda connection: connection.execute(sa.update(NODES).where(is_selected).values(unchecked=True)))
+    database.execute(sa.update(NODES).where(is_selected).values(unchecked=True))
 
 
 def clear_failures(

@@ -74,8 +74,7 @@ class TrackedNodeStore:
 
     def load(self) -> dict[str, bytes]:
         """Return each node's serialized deployment state, keyed by node ID."""
-        query = _select_bodies(self.environment_id)
-        return {row.node: row.body for row in self.database.read(lambda connection: connection.execute(query).all())}
+        return {row.node: row.body for row in self.database.fetch_all(_select_bodies(self.environment_id))}
 
     def update(
         self, node_ids: Collection[str], edit: Callable[[Mapping[str, bytes]], Mapping[str, TrackedRow | None]]
@@ -112,15 +111,14 @@ class TrackedNodeStore:
         statement = sa.delete(TRACKED_NODES).where(TRACKED_NODES.c.environment == self.environment_id)
         if node_id is not None:
             statement = statement.where(TRACKED_NODES.c.node == node_id)
-        self.database.write(lambda connection: connection.execute(statement))
+        self.database.execute(statement)
         if not self.read_stamp():
             self.delete_versions(self.load_versions())
 
     def load_versions(self) -> dict[int, bytes]:
         """Return the serialized override versions by row number, newest first."""
         query = sa.select(OVERRIDE_VERSIONS).filter_by(environment=self.environment_id)
-        rows = self.database.read(lambda connection: connection.execute(query.order_by(sa.desc("number"))).all())
-        return {row.number: row.body for row in rows}
+        return {row.number: row.body for row in self.database.fetch_all(query.order_by(sa.desc("number")))}
 
     def add_versions(self, bodies: Collection[bytes]) -> None:
         """Store serialized override versions. The caller must hold the environment lock."""
@@ -137,7 +135,7 @@ class TrackedNodeStore:
         """Delete override versions by row number."""
         statement = sa.delete(OVERRIDE_VERSIONS).filter_by(environment=self.environment_id, number=sa.bindparam("row"))
         if numbers:
-            self.database.write(lambda connection: connection.execute(statement, [{"row": row} for row in numbers]))
+            self.database.execute(statement, [{"row": row} for row in numbers])
 
     def count_keys(self) -> DeploymentCounts:
         """Return the number of overridden keys in each state, summed over all but the removed and erased nodes."""

@@ -112,7 +112,7 @@ def verify_database(url: str, kind: DatabaseKind, *, needs_space: bool = False) 
         if not database.is_postgresql:
             # A corrupt file header can make the database read-only, which can only be detected by trying to write.
             delete_nothing = sa.delete(sa.table(kind.tables.version_table)).where(sa.false())
-            database.write(lambda connection: connection.execute(delete_nothing))
+            database.execute(delete_nothing)
         if reason := database.read(lambda connection: _find_damaged_row(connection, kind), snapshot=True):
             raise build_damage_error(parsed_url, kind.tables.description, reason)
         if needs_space and database.check_health() != "ok":

@@ -128,7 +128,7 @@ class FindingStore:
         statement = sa.delete(FINDINGS).where(
             FINDINGS.c.environment == environment_id, FINDINGS.c.node.in_(node_ids), is_event
         )
-        self.database.write(lambda connection: connection.execute(statement))
+        self.database.execute(statement)
 
     def list_open(self, environment_id: int | None = None) -> list[StoredFinding]:
         """Return the open findings of one or all environments, sorted by environment, node and kind."""
@@ -168,9 +168,7 @@ class FindingStore:
     def clear_notification(self, notification_id: int) -> None:
         """Remove the link between a notification and its findings, after the notification was marked as read."""
         condition = FINDINGS.c.notification == notification_id
-        self.database.write(
-            lambda connection: connection.execute(sa.update(FINDINGS).where(condition).values(notification=None))
-        )
+        self.database.execute(sa.update(FINDINGS).where(condition).values(notification=None))
 
     def save_round(self, watch_round: WatchRound) -> None:
         """Store the result of a watch cycle.
@@ -193,8 +191,7 @@ class FindingStore:
 
     def set_overdue_time(self, time: datetime | None) -> None:
         """Store when the watcher service counts as stopped. None means that it was turned off."""
-        statement = sa.update(WATCH_ROUNDS).values(overdue_at=None if time is None else time.timestamp())
-        self.database.write(lambda connection: connection.execute(statement))
+        self.database.execute(sa.update(WATCH_ROUNDS).values(overdue_at=None if time is None else time.timestamp()))
 
     def read_rounds(self) -> dict[int, WatchRound]:
         """Return the result of the last watch cycle, by environment ID."""
@@ -215,12 +212,10 @@ class FindingStore:
 
     def delete_round(self, environment_id: int) -> None:
         """Delete the result of an environment's last watch cycle."""
-        in_environment = WATCH_ROUNDS.c.environment == environment_id
-        self.database.write(lambda connection: connection.execute(sa.delete(WATCH_ROUNDS).where(in_environment)))
+        self.database.execute(sa.delete(WATCH_ROUNDS).where(WATCH_ROUNDS.c.environment == environment_id))
 
     def _fetch_findings(self, query: sa.Select[Any]) -> list[StoredFinding]:
-        rows = self.database.read(lambda connection: connection.execute(query).all())
-        return sorted(map(_row_to_finding, rows), key=_finding_sort_key)
+        return sorted(map(_row_to_finding, self.database.fetch_all(query)), key=_finding_sort_key)
 
 
 _SELECT_FINDINGS = (

@@ -174,7 +174,7 @@ def test_run_order_ignores_a_clock_that_goes_backward(
     clock.sleep(-86400)
     finish_run(begin_run("req-back"), "req-back", build_node_report("1"), keep=3)
     assert [run.id for run in run_store.list_recent(5)] == ["req-back", "req-2", "req-1"]
-    assert run_store.find("last").id == run_store.get_latest_by_environment([5])[5].id == "req-back"
+    assert run_store.find("last").id == run_store.list_recent(5, 1)[0].id == "req-back"
     assert [run.id for run in run_store.list_recent(5, before=run_store.find("req-2").number)] == ["req-1"]
     assert begin_run("req-next").sort_by_last_sync(NODE_IDS) == ["2", "3", "1"]
     assert run_store.find("last").id == "req-next"

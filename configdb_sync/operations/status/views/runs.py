@@ -139,7 +139,7 @@ def get_run(reader: StatusReader, environment_id: int, run_id: str) -> RunView:
 
 def read_last_runs(reader: StatusReader, environment_ids: list[int]) -> dict[int, RunItem]:
     """Return the last run of each environment that has one."""
-    runs = list(reader.history.runs.get_latest_by_environment(environment_ids).values())
+    runs = [run for environment_id in environment_ids for run in reader.history.runs.list_recent(environment_id, 1)]
     return {item.environment: item for item in _build_run_items(reader, runs)}
 
 
