@@ -4,7 +4,7 @@ The methods import their implementations lazily, to keep startup fast.
 """
 
 import os
-from contextlib import closing
+from contextlib import AbstractContextManager, closing
 from pathlib import Path
 from typing import Self
 
@@ -31,7 +31,7 @@ lazy from configdb_sync.operations.status.views.environments import EnvironmentS
 __all__ = ["APPROVAL_LIFETIME_RUNS", "Workspace"]
 
 
-class Workspace:
+class Workspace(AbstractContextManager["Workspace"]):
     """The entry point of the Python API. A workspace consists of a state directory and its settings.
 
     Args:
@@ -81,9 +81,6 @@ class Workspace:
     def tenants(self) -> Tenants:
         """The tenants, and the environments and data sources that they own."""
         return Tenants(self.session, lambda: self.environment().id)
-
-    def __enter__(self) -> Self:
-        return self
 
     def __exit__(self, *_: object) -> None:
         """Do nothing, because each call closes the connections that it opens."""

@@ -16,6 +16,7 @@ from configdb_sync.api.wiring.embedded import EMBEDDED, connect_embedded
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_run_id
 from configdb_sync.basics.common.masking import Masker
 from configdb_sync.basics.common.names import NAILGUN_CONFIGDB_PATH
+from configdb_sync.basics.common.optional_steps import log_errors
 from configdb_sync.basics.common.package import PACKAGE_DIRECTORY
 from configdb_sync.basics.common.paths import is_file
 from configdb_sync.basics.common.versioned_cache import VersionedCache
@@ -32,7 +33,6 @@ from configdb_sync.configdb.client.connect import CATALOG, connect
 from configdb_sync.configdb.client.model import ChangeAuthor
 from configdb_sync.core.inventory.nodes import Inventory
 from configdb_sync.core.inventory.storage import load_inventory
-from configdb_sync.errors import ConfigDBSyncError
 from configdb_sync.fuel.nodes.node_files import escape_name
 from configdb_sync.fuel.plugin.fuel_settings import (
     PLUGIN_NAME,
@@ -59,7 +59,6 @@ lazy from configdb_sync.tenants.registry import Registry, open_registry
 
 MASTER = Master()
 """Provides access to Fuel's files when this machine is a Fuel master."""
-_LOG = logging.getLogger(__name__)
 _SHORT_TIMEOUTS = TransferLimits(connect=3.0, read=5.0, total=10.0)
 
 
@@ -270,12 +269,10 @@ class Session:
 
         ``subject`` names the requested information in the log.
         """
-        try:
+        with log_errors(f"cannot read {subject} from Nailgun", logging.INFO):
             if nailgun := self.connect_nailgun(fail_fast=fail_fast):
                 with nailgun:
                     return query(nailgun)
-        except ConfigDBSyncError as error:
-            _LOG.info("cannot read %s from Nailgun: %s", subject, error)
         return None
 
     @contextmanager

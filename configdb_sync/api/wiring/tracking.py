@@ -12,7 +12,7 @@ from configdb_sync.api.wiring.fuel_state import check_nodes
 from configdb_sync.api.wiring.session import Session
 from configdb_sync.api.wiring.status_updates import store_status, update_status
 from configdb_sync.basics.common.clock import generate_run_id
-from configdb_sync.basics.common.optional_steps import OptionalSteps, Step
+from configdb_sync.basics.common.optional_steps import OptionalSteps, Step, log_errors
 from configdb_sync.core.overrides.editor import WriteAccess
 from configdb_sync.core.overrides.model.holds import HoldSummary
 from configdb_sync.core.overrides.store.storage import OverrideStorage
@@ -32,8 +32,6 @@ lazy from configdb_sync.operations.findings.lifecycle import (
     record_held_changes,
 )
 
-_LOG = logging.getLogger(__name__)
-
 
 @contextmanager
 def open_tracker(session: Session, environment_id: int) -> Iterator[DeploymentTracker]:
@@ -49,7 +47,7 @@ def find_running_batch(session: Session, environment_id: int) -> list[str] | Non
     transaction is still running. The rollout journal alone is not reliable, because it may list an interrupted batch
     while Fuel is running an unrelated deployment.
     """
-    try:
+    with log_errors("cannot determine whether this deployment is part of a rollout", logging.INFO):
         with closing(session.open_database()) as database:
             open_batch = RolloutJournal(database, environment_id).load().open_batch
         if open_batch and open_batch.id is not None and (nailgun := session.connect_nailgun(fail_fast=True)):
@@ -57,8 +55,6 @@ def find_running_batch(session: Session, environment_id: int) -> list[str] | Non
                 transaction = nailgun.get_transaction(open_batch.id)
             if transaction is not None and transaction.is_running:
                 return open_batch.batch.node_ids
-    except ConfigDBSyncError as error:
-        _LOG.info("cannot determine whether this deployment is part of a rollout: %s", error)
     return None
 
 

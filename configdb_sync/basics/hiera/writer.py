@@ -160,7 +160,7 @@ def rewrite_document(
             _check_block(key, value)
     current_text = reader.parse_file_text(current.raw)
     original = _restore_original(reader, current, current_text, original_texts or {}, base_values)
-    if _has_same_values(original, target):
+    if is_json_equal(dict(original.values), dict(target)):
         return Rewrite(original.raw, {})
     renderer = _KeyRenderer(reader, target, _choose_marks(target, marks or {}, original, current, base_values))
     file_text = current_text if original is current else reader.parse_file_text(original.raw)
@@ -378,10 +378,6 @@ def _compute_expected_marks(key: str, value: Json, marks: Mapping[str, Json]) ->
     _, value_marks = to_json(restore_types(value, marks.get("value")))
     key_marks = {} if isinstance(typed_key, str) else {"key": typed_key.kind}
     return key_marks if value_marks is None else {**key_marks, "value": value_marks}
-
-
-def _has_same_values(document: HieraDocument, target: Mapping[str, Json]) -> bool:
-    return is_json_equal(dict(document.values), dict(target))
 
 
 def _render_entire_file(renderer: _KeyRenderer, style: YamlStyle) -> bytes:

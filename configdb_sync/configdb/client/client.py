@@ -10,6 +10,7 @@ import copy
 import json
 import threading
 from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import AbstractContextManager
 from functools import partial, partialmethod
 from typing import Self
 from urllib.parse import urlencode
@@ -63,7 +64,7 @@ _MAX_PATCH_ATTEMPTS = 5
 _MAX_WRITTEN_DOCUMENTS = 8
 
 
-class ConfigDBClient(BaseClient):
+class ConfigDBClient(BaseClient, AbstractContextManager["ConfigDBClient"]):
     """A thread-safe client for one ConfigDB server.
 
     Do not modify the values inside a returned document, because they may be shared with other documents.
@@ -75,9 +76,6 @@ class ConfigDBClient(BaseClient):
         # The rules and the ledgers are read again right after they are written. Each read still asks the server.
         self._written: LRUCache[str, TaggedDocument] = LRUCache(_MAX_WRITTEN_DOCUMENTS)
         self._written_lock = threading.Lock()
-
-    def __enter__(self) -> Self:
-        return self
 
     def __exit__(self, *_: object) -> None:
         self.close()

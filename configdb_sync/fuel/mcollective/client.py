@@ -3,9 +3,9 @@
 import logging
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import Self
 
 from configdb_sync.basics.common.clock import Clock, SystemClock, generate_message_id
 from configdb_sync.basics.common.sorting import natural_sort_key
@@ -32,7 +32,7 @@ _REMEMBERED_REPLIES = 8
 """The number of replies that are remembered for each node, to recognize a second reply during a later call."""
 
 
-class BusRpc(Rpc):
+class BusRpc(Rpc, AbstractContextManager["BusRpc"]):
     """RPC over a real broker. Calls may be nested or run in several threads, because each gets its own connection."""
 
     def __init__(self, settings: BusSettings, clock: Clock | None = None) -> None:
@@ -42,9 +42,6 @@ class BusRpc(Rpc):
         self._history = _ReplyHistory()
         for warning in settings.warnings:
             _log.warning("%s", warning)
-
-    def __enter__(self) -> Self:
-        return self
 
     def __exit__(self, *error: object) -> None:
         self.close()

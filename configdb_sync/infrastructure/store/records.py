@@ -27,6 +27,7 @@ from sqlalchemy import Connection
 
 from configdb_sync.basics.common.blocks import MIN_LARGE_CHARS, cache_large_blocks, compress_parts, is_large
 from configdb_sync.basics.common.checksums import add_checksum, verify_checksum
+from configdb_sync.basics.common.grouping import group_pairs
 from configdb_sync.basics.common.jsonvalues import (
     ABSENT,
     EMPTY_DIGEST,
@@ -449,14 +450,10 @@ def _load_newest_records(database: Database, environment_id: int, node_id: str) 
     return {row.data_source: decode_record(row.body) for row in database.fetch_all(query)}
 
 
-def load_fqdns(database: Database, environment_id: int) -> dict[str, tuple[str, ...]]:
+def load_fqdns(database: Database, environment_id: int) -> dict[str, list[str]]:
     """Return all FQDNs that syncs have recorded for each node of an environment, by node ID."""
     query = sa.select(NODES.c.node, NODES.c.fqdn).where(NODES.c.environment == environment_id)
-    rows = database.fetch_all(query.order_by(NODES.c.source))
-    fqdns: dict[str, tuple[str, ...]] = {}
-    for row in rows:
-        fqdns[row.node] = (*fqdns.get(row.node, ()), row.fqdn)
-    return fqdns
+    return dict(group_pairs(database.fetch_all(query.order_by(NODES.c.source))))
 
 
 def delete_node_records(

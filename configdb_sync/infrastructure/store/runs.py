@@ -450,9 +450,8 @@ class RunStore:
 
     def get_last_sync_numbers(self, environment_id: int, source: str) -> dict[str, int]:
         """Return the number of each node's last successful run from a source location, by node ID."""
-        return dict(
-            self._database.fetch_all(_select_last_syncs(environment_id, RUNS.c.number).where(RUNS.c.source == source))
-        )
+        query = _select_last_syncs(environment_id, RUNS.c.number).where(RUNS.c.source == source)
+        return dict(self._database.fetch_all(query))
 
     def get_node_outcomes(self, run_id: str) -> dict[str, str]:
         """Return ``DONE`` or ``FAILED`` for each node that a run has processed, by node ID."""

@@ -167,11 +167,7 @@ def _handle_unrecorded_values(
         "no sync record shows that the file ever matched ConfigDB (the stored values are from Nailgun, or the record"
         " is lost)"
     )
-    if options.node_changes is not ChangeHandling.UPLOAD:
-        raise AmbiguousError(
-            f"cannot tell whether the file was edited, because {cause}; the file was left unchanged",
-            hint=f"deploy the node in Fuel, or accept the file with `configdb-sync sync --env {options.environment}`",
-        )
+    _require_upload(options, f"cannot tell whether the file was edited, because {cause}")
     return node_values, (f"{source.path}: {cause}. The stored data is overwritten with the node's values",)
 
 
@@ -185,6 +181,14 @@ def _explain_missing_baseline(source: SourceDocument, node_values: NodeValues, s
     return None
 
 
+def _require_upload(options: RunOptions, problem: str) -> None:
+    if options.node_changes is not ChangeHandling.UPLOAD:
+        raise AmbiguousError(
+            f"{problem}; the file was left unchanged",
+            hint=f"deploy the node in Fuel, or accept the file with `configdb-sync sync --env {options.environment}`",
+        )
+
+
 def _handle_irreversible_change(
     source: SourceDocument, node_values: NodeValues, options: RunOptions, cause: str
 ) -> tuple[NodeValues, tuple[str, ...]]:
@@ -192,11 +196,7 @@ def _handle_irreversible_change(
 
     Raises ``AmbiguousError`` if this sync is not allowed to upload changes.
     """
-    if options.node_changes is not ChangeHandling.UPLOAD:
-        raise AmbiguousError(
-            f"the file was changed on the node, and {cause}; the file was left unchanged",
-            hint=f"deploy the node in Fuel, or accept the file with `configdb-sync sync --env {options.environment}`",
-        )
+    _require_upload(options, f"the file was changed on the node, and {cause}")
     note = f"{source.path}: its changes cannot be undone, because {cause}"
     return replace(node_values, is_changed_on_node=True, values_before_edits=source.values_before_edits), (note,)
 
