@@ -10,6 +10,7 @@ import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
+from configdb_sync.api import ExitCode
 from tests.core.deploy.conftest import open_fuel_cloud
 from tests.core.deploy.life_cycle import LifeCycle
 from tests.support.command_line import CommandLine
@@ -59,7 +60,10 @@ class LifeCycleMachine(RuleBasedStateMachine):
         cloud = self.world.cloud
         result = cloud.cli(*command.split())
         self.world.note_changed_files()
-        assert result.code in {0, 10}, result.out + result.err
+        expected_codes = {ExitCode.OK, ExitCode.DRIFT}
+        if not any(node["online"] and node["status"] == "ready" for node in self.world.nodes):
+            expected_codes.add(ExitCode.NODES)
+        assert result.code in expected_codes, result.out + result.err
         assert_all_views_agree(cloud.env.session, cloud.environment_id)
         self.world.assert_keys_are_true(has_read_files=command != "status")
         if command != "status":
