@@ -1,7 +1,7 @@
 # The version must equal that of the Python package.
 name: configdb-sync
 title: ConfigDB synchronization
-version: '0.1.5'
+version: '0.1.6'
 description: >-
   Uploads the settings of the environment's nodes to ConfigDB before they are deployed, and writes the overrides
   back to the nodes.

@@ -35,6 +35,8 @@ PORTS_WHILE_HELD = {
     "0.1.5/half-converted-hold": [999, 4, 4],
     "0.1.5/raw-held": [999, 4, 4],
     "0.1.5/unfinished-rollout": [999, 999, 4],
+    "0.1.6/failed-rollout": [999, 4, 4],
+    "0.1.6/unfinished-rollout": [999, 999, 4],
 }
 
 

@@ -6,6 +6,6 @@ layers cannot import anything from the top-level package.
 
 from pathlib import Path
 
-__version__ = "0.1.5"
+__version__ = "0.1.6"
 
 PACKAGE_DIRECTORY = Path(__file__).parents[2]

@@ -1,0 +1,5 @@
+---
+debug: false
+neutron_config:
+  database:
+    passwd: old-Neutron-pw-1
