@@ -114,7 +114,7 @@ class ConfigDBSyncError(Exception):
         try:
             yield
         except caught as error:
-            raise cls(f"{problem}: {getattr(error, 'strerror', None) or error}", hint=hint) from None
+            raise cls(f"{problem}: {getattr(error, 'strerror', None) or error}", hint=hint) from error
 
     @classmethod
     def get_kind(cls) -> str:
