@@ -31,7 +31,9 @@ REMOVE = "HOME=/root rpm --erase --nodeps configdb-sync-0.1"
 @pytest.fixture
 def jail(needs_systemd, rpm, tmp_path):
     """A master without the plugin. It has ``rpm``, so that the package's scripts can reach its systemd."""
-    (tmp_path / "root/root").mkdir(parents=True)
+    # rpm 4.20 hides /home from a package's scripts, and fails if the directory is missing.
+    for name in ("root", "home"):
+        (tmp_path / "root" / name).mkdir(parents=True)
     jail = create_jail(tmp_path / "root")
     shutil.copy(rpm, jail.root / "plugin.rpm")
     shutil.copy(shutil.which("rpm"), jail.root / "usr/bin")
