@@ -53,8 +53,8 @@ class TransportOptions:
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         with SettingsError.wrap(
             (OSError, ValueError),
-            f"cannot load the certificate {self.tls_cert} and its key",
-            hint="both files must be in PEM format, and the key must not have a passphrase",
+            f"cannot load the certificate {self.tls_cert} and its key {self.tls_key}",
+            hint="give a readable certificate and its matching key, both in PEM format, and without a passphrase",
         ):
             # Without a password, an encrypted key would prompt for one on the terminal.
             context.load_cert_chain(self.tls_cert, self.tls_key, password=lambda: b"")
