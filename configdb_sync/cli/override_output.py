@@ -251,7 +251,7 @@ def format_override_status(status: OverrideStatus) -> Iterator[str]:
 
 def format_rule_author(rule: Rule) -> str:
     """Return who set a rule, when and why."""
-    file_text = f" in the file {rule.manager}" if rule.manager else ""
+    file_text = f" in the file or rule set {rule.manager}" if rule.manager else ""
     reason_text = f": {rule.reason}" if rule.reason else ""
     return f"by {rule.author}{file_text}, {format_time(rule.created_at)}{reason_text}"
 
