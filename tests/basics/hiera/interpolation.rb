@@ -21,4 +21,4 @@ results = request['datadirs'].map do |datadir|
     'raised'
   end
 end
-puts JSON.generate({ 'version' => Hiera.version, 'results' => results }, :ascii_only => true)
+puts JSON.generate({ 'version' => Hiera::VERSION, 'results' => results }, :ascii_only => true)
