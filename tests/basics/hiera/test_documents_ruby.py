@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import Any, cast
 
 import pytest
+import yaml
 
 from configdb_sync.basics.common.jsonvalues import dumps, hash_document, is_json_equal
 from configdb_sync.basics.hiera.documents import HieraReader
@@ -17,7 +18,6 @@ from tests.support import fixtures
 
 # Errors for documents that Ruby accepts but that exceed our documented limits.
 _LIMIT_ERRORS = (
-    "expected <document start>",  # Ruby silently drops everything from a line with too little indentation.
     "this tag ",
     "outside the years",
     "does not exist in its month",
@@ -31,6 +31,22 @@ _LIMIT_ERRORS = (
 )
 
 
+def _has_damaged_tail(text: str) -> bool:
+    """Return whether invalid text ends the first document, as a line with too little indentation or a directive can.
+
+    Ruby silently drops everything from that line on, but we report the damage.
+    """
+    last_event = None
+    try:
+        for event in yaml.parse(text, yaml.CSafeLoader):
+            if isinstance(last_event, yaml.DocumentEndEvent):
+                break
+            last_event = event
+    except yaml.YAMLError:
+        return isinstance(last_event, yaml.DocumentEndEvent) and not last_event.explicit
+    return False
+
+
 def _assert_parsed_like_ruby(ruby: RubyOracle, texts: list[str]) -> int:
     """Assert that our result equals Ruby's for each text. Returns the number of non-empty mappings."""
     reader = HieraReader()
@@ -39,7 +55,7 @@ def _assert_parsed_like_ruby(ruby: RubyOracle, texts: list[str]) -> int:
     for text, raw, ruby_result in zip(texts, encoded_texts, ruby.read(encoded_texts), strict=True):
         document = read_or_error(reader, raw)
         if isinstance(document, DocumentError):
-            is_known_limit = any(reason in document.message for reason in _LIMIT_ERRORS)
+            is_known_limit = any(reason in document.message for reason in _LIMIT_ERRORS) or _has_damaged_tail(text)
             assert is_known_limit or not _is_mapping(ruby_result), (text, ruby_result, document.message)
             continue
         if not document.values:
