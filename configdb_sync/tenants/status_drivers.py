@@ -137,25 +137,20 @@ class SyncDriver(StatusDriver):
         self._poll_cache.decide_statuses = cache(self.services.decide_statuses)
 
     def get_tenant_status(self, context: StatusContext) -> StatusContext:
-        """Return the worst status of the tenant's environments."""
-        return self._with_derived_status(context)
-
-    def get_environment_status(self, context: StatusContext) -> StatusContext:
-        """Return the worst status of the environment's data sources."""
-        return self._with_derived_status(context)
-
-    def get_data_source_status(self, context: StatusContext) -> StatusContext:
-        """Return a data source's status, or None if it is unused."""
-        statuses = self._poll_cache.decide_statuses(context.path.environment)
-        return context.with_status(*statuses.get(context.path.data_source, (None, None)))
-
-    def _with_derived_status(self, context: StatusContext) -> StatusContext:
+        """Return the worst status of a tenant's environments, or of an environment's data sources."""
         path, registry = context.path, Registry(self.services.database)
         try:
             owner = registry.get_tenant(path.tenant) if path.environment is None else registry.locate(path).holding
             return context.with_status(*registry.derive_status(owner))
         except TenantError:
             return context  # The resource was just moved or deleted. This is not a driver failure.
+
+    get_environment_status = get_tenant_status
+
+    def get_data_source_status(self, context: StatusContext) -> StatusContext:
+        """Return a data source's status, or None if it is unused."""
+        statuses = self._poll_cache.decide_statuses(context.path.environment)
+        return context.with_status(*statuses.get(context.path.data_source, (None, None)))
 
 
 class ConfigDBDriver(StatusDriver):
