@@ -134,6 +134,8 @@ class RolloutMachine(RuleBasedStateMachine):
         used: The value that each node last deployed for each setting, by node ID and setting. An entry is missing if
             the node may be using a value that no rollout has checked.
         kept: The part of ``used`` that is held.
+        freed: The entries that have left ``kept`` since the last successful rollout. A later plan holds them again only
+            if it changes them.
         has_synced: Whether the last confirmed plan has taken effect.
     """
 
@@ -162,6 +164,7 @@ class RolloutMachine(RuleBasedStateMachine):
         self.note_users()
         self.used = {(node_id, name): self.look_up(name, node_id) for node_id in self.nova_ids for name in SETTINGS}
         self.kept: dict[tuple[int, str], Any] = {}
+        self.freed: set[tuple[int, str]] = set()
         self.has_synced = True
 
     def teardown(self) -> None:
@@ -349,7 +352,8 @@ class RolloutMachine(RuleBasedStateMachine):
             for leaf in plan.values.get(str(node_id), ()):
                 key = format_key(leaf.key)
                 if key in SETTINGS and leaf.before.kind != "unknown" and not leaf.is_unchanged:
-                    self.kept |= {pair: value for pair, value in self.used.items() if pair[1] == key}
+                    self.freed.discard((node_id, key))
+                    self.kept |= {pair: self.used[pair] for pair in self.used.keys() - self.freed if pair[1] == key}
                 if key not in TITLES:
                     continue
                 pair = key, int(str(leaf.after.value)) if leaf.after.kind == "value" else self.fuel_values[key]
@@ -364,7 +368,8 @@ class RolloutMachine(RuleBasedStateMachine):
         self.note_start(plan.batches[0].node_ids if plan.batches else [])
 
     def free(self, node_ids: Collection[str]) -> None:
-        self.kept = {pair: value for pair, value in self.kept.items() if str(pair[0]) not in node_ids}
+        self.freed |= {pair for pair in self.kept if str(pair[0]) in node_ids}
+        self.kept = {pair: value for pair, value in self.kept.items() if pair not in self.freed}
 
     def forget_returned_settings(self) -> None:
         """Stop watching a setting once the overrides would give every held node the value that it keeps."""
@@ -402,6 +407,7 @@ class RolloutMachine(RuleBasedStateMachine):
             self.kept = {
                 pair: value for pair, value in self.kept.items() if overlaps_any(parse_key(pair[1]), failed_keys)
             }
+            self.freed = {pair for pair in self.freed if overlaps_any(parse_key(pair[1]), failed_keys)}
 
     def note_edit(self) -> None:
         """Forget the held pairs that a change of the rules may release."""
