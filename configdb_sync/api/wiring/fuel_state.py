@@ -72,11 +72,9 @@ def _find_erased_ids(
     erased_ids = {node.uid for node in nodes if is_undeployed(node)}
     # After a reset, these nodes are still erased if their deployment ended before the first stage.
     environment_status = nailgun.get_cluster(environment_id).status
-    unfinished_ids = {node.uid for node in nodes if may_be_unfinished(node, environment_status)}
-    if unfinished_ids and StageRuns.load(database, environment_id).precedes_reset(
-        nailgun.list_transactions(environment_id)
-    ):
-        return erased_ids | unfinished_ids
+    if unfinished_ids := {node.uid for node in nodes if may_be_unfinished(node, environment_status)}:
+        transactions = nailgun.list_transactions(environment_id)
+        erased_ids |= StageRuns.load(database, environment_id).find_reset(nailgun, transactions, unfinished_ids)
     return erased_ids
 
 

@@ -184,6 +184,21 @@ def test_disabled_plugin_is_an_error_until_it_is_enabled(world: LifeCycle) -> No
     assert count_keys(world) == (0, 0, 2)
 
 
+@pytest.mark.parametrize("command", ["watch", "sync"])
+@pytest.mark.parametrize("stop_at", [None, "upload_configuration", "globals", "create_resources"])
+def test_commands_agree_on_which_nodes_are_erased_while_the_plugin_is_disabled(
+    world: LifeCycle, command: str, stop_at: str | None
+) -> None:
+    world.fuel.nailgun.set_plugin(is_enabled=False)
+    assert read_status(world)["status"] == "ERROR"
+    world.reset()
+    if stop_at:
+        world.deploy(stop_at=stop_at)
+    world.cloud.cli(command)
+    assert_all_views_agree(world.cloud.env.session, world.cloud.environment_id)
+    world.assert_files_are_true()
+
+
 def test_removal_cannot_be_deployed_while_the_plugin_is_disabled(world: LifeCycle) -> None:
     world.fuel.nailgun.set_plugin(is_enabled=False)
     assert world.cloud.cli("override", "clear", "--yes", "--sync").code == 0

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 from configdb_sync.basics.common.clock import SystemClock
 from configdb_sync.basics.common.stages import STAGE_TASKS, Stage
+from configdb_sync.core.overrides.render.derived_values import GLOBALS_TASK
 from configdb_sync.fuel.nailgun.model import MASTER_UID
 from configdb_sync.fuel.nailgun.transactions import TaskStatus, Transaction
 from configdb_sync.infrastructure.store.database import Database
@@ -52,12 +53,16 @@ class StageRuns:
         present = {stage for stage, run_id in candidates if run_id in {None, deployment_id}}
         return [stage for stage in Stage if stage not in present]
 
-    def precedes_reset(self, transactions: Sequence[Transaction]) -> bool:
-        """Return whether the environment is known to have been reset since the last stage ran."""
+    def find_reset(self, nailgun: NailgunClient, transactions: Sequence[Transaction], node_ids: set[str]) -> set[str]:
+        """Return those of the nodes that a reset has erased since the last stage ran, and that are still erased."""
         _, deployment_id = self.runs[-1] if self.runs else (None, None)
-        if not deployment_id:
-            return False
-        return any(entry.is_reset and entry.id > deployment_id for entry in transactions)
+        reset_id = max((entry.id for entry in transactions if entry.is_reset), default=0)
+        if not deployment_id or reset_id <= deployment_id:
+            return set()
+        # While the plugin is disabled, a deployment writes the files without a stage.
+        deployments = (entry for entry in transactions if entry.id > reset_id and entry.is_real_deployment)
+        runs = (run for entry in deployments for run in nailgun.get_task_runs(entry, node_ids, [GLOBALS_TASK]))
+        return node_ids - {run.node for run in runs if run.status == TaskStatus.READY}
 
     def find_missed(
         self, nailgun: NailgunClient, transactions: Sequence[Transaction]
