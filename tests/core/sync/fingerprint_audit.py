@@ -35,4 +35,7 @@ def check_is_idle(examined: NodeWork, skipped_plan: NodePlan) -> None:
         assert getattr(plan, name) == getattr(skipped_plan, name), (getattr(plan, name), getattr(skipped_plan, name))
     if rendering is not None and examined.node is not None:
         ledger = replace(rendering.data.ledger, synced=digest_files(rendering, examined.files))
-        assert ledger == examined.node.remote.ledger, (ledger, examined.node.remote.ledger)
+        # A copy that the last sync replaced stays listed until the node is examined again, but nothing uses it.
+        stored = examined.node.remote.ledger
+        stored = replace(stored, copied=frozenset(replace(rendering.data, ledger=stored).globals_copies))
+        assert ledger == stored, (ledger, stored)
