@@ -133,6 +133,8 @@ def test_copy_in_globals_stays_masked_after_the_original_is_gone(fuel: Fuel, con
         path.unlink()
     else:
         path.write_text(content)
+    if digest := fuel.cloud.env.plan().unsafe_digest:  # The file has lost all its keys.
+        assert fuel.cloud.cli("approve", digest).code == 0
     assert fuel.cloud.cli("sync", "--accept-node").code == 0
     assert fuel.cloud.read_effective(1, "globals")["bind_copy"] == SECRETS["override/common"]
     with open_services(fuel.cloud.command_line.state, CALLERS) as services:
