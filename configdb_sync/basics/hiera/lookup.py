@@ -236,7 +236,7 @@ class _LookupContext:
         if isinstance(value, list):
             return [self.interpolate(item) for item in value]
         if isinstance(value, dict):
-            return {self._interpolate_key(key): self.interpolate(item) for key, item in value.items()}
+            return {ruby_text.to_string(self.interpolate(key)): self.interpolate(item) for key, item in value.items()}
         return value
 
     def _count_interpolated_value(self, value: Json) -> None:
@@ -245,9 +245,6 @@ class _LookupContext:
         self._character_count += len(value) if isinstance(value, str) else 0
         if self._value_count > _MAX_INTERPOLATED_VALUES or self._character_count > _MAX_INTERPOLATED_CHARACTERS:
             raise HieraLookupError("the interpolations in the value expand to too much data")
-
-    def _interpolate_key(self, key: str) -> str:
-        return ruby_text.to_string(self.interpolate(key))
 
     def _interpolate_string(self, text: str) -> Json:
         if self._depth > _MAX_INTERPOLATION_DEPTH:

@@ -548,11 +548,18 @@ class OverrideStorage:
     def _confirm_edits(
         self, levels: LevelPath, source: str, document: Document, edits: Mapping[str, JsonOrAbsent]
     ) -> dict[str, JsonOrAbsent]:
-        """Omit the edits that other routes contradict, because of a stale response or another master's rendering."""
+        """Omit the edits that other routes contradict, because of a stale response or another master's rendering.
+
+        Raises ``StaleResponseError`` if the ledger is stale, because the caller would write it back.
+        """
         client, bookkeeping_id = self.client, self.definitions.get(BOOKKEEPING_DATA_SOURCE)
-        if levels and bookkeeping_id is not None and (etags := client.get_etags(self.environment_id, levels)):
-            ledger = client.get_overrides(self.environment_id, levels, bookkeeping_id)
-            if client.hash_document(ledger) != etags[bookkeeping_id].overrides:
+        if levels and bookkeeping_id is not None:
+            # With a stale ledger, rendered blocks would look foreign. tuning-box has no ETags to compare it with.
+            address = self.environment_id, levels, bookkeeping_id
+            rendered = client.get_overrides(*address).get("rendered")
+            if rendered != client.get_effective(*address).get("rendered"):
+                if rendered == client.get_overrides(*address).get("rendered"):
+                    raise StaleResponseError("two of ConfigDB's responses disagree about a node's ledger")
                 return {}
         expected = {**changes.read_without_overrides(client, self.build_address(levels, source)), **document}
         effective = client.get_effective(self.environment_id, levels, self.definitions[source])
