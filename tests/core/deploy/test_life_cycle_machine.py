@@ -61,7 +61,8 @@ class LifeCycleMachine(RuleBasedStateMachine):
         result = cloud.cli(*command.split())
         self.world.note_changed_files()
         expected_codes = {ExitCode.OK, ExitCode.DRIFT}
-        if not any(node["online"] and node["status"] == "ready" for node in self.world.nodes):
+        ready_nodes = [node for node in self.world.nodes if node["status"] == "ready"]
+        if not any(node["online"] and not node["pending_deletion"] for node in ready_nodes):
             expected_codes.add(ExitCode.NODES)
         assert result.code in expected_codes, result.out + result.err
         assert_all_views_agree(cloud.env.session, cloud.environment_id)
