@@ -2,8 +2,8 @@
 """An Ansible inventory of a Fuel environment. Roles become groups, and chosen Hiera keys become host variables.
 
     export ANSIBLE_INVENTORY_ANY_UNPARSED_IS_FAILED=true
-    export CONFIGDB_CREDENTIALS=ansible CONFIGDB_ENV=1 CONFIGDB_KEYS="debug rabbit.user"
-    ansible -i ansible_inventory.py compute -m debug -a var=fuel_rabbit_user
+    export CONFIGDB_CREDENTIALS=ansible CONFIGDB_ENV=1 CONFIGDB_KEYS="debug default_log_levels.amqp"
+    ansible -i ansible_inventory.py compute -m debug -a var=fuel_default_log_levels_amqp
 
 CONFIGDB_CREDENTIALS is the directory that `configdb-sync admin api --user NAME` creates on the master. Without the
 first line, Ansible ignores a failure of this script, and runs the play on no hosts.
