@@ -70,11 +70,11 @@ def _find_erased_ids(
 ) -> set[str]:
     """Return the nodes that are known to have no settings, without reading their files."""
     erased_ids = {node.uid for node in nodes if is_undeployed(node)}
-    # After a reset, these nodes are still erased if their deployment ended before the first stage.
+    # After a reset, a node whose deployment ended early may still be erased, although Nailgun calls it deployed.
     environment_status = nailgun.get_cluster(environment_id).status
     if unfinished_ids := {node.uid for node in nodes if may_be_unfinished(node, environment_status)}:
         transactions = nailgun.list_transactions(environment_id)
-        erased_ids |= StageRuns.load(database, environment_id).find_reset(nailgun, transactions, unfinished_ids)
+        erased_ids |= StageRuns.load(database, environment_id).find_erased(nailgun, transactions, unfinished_ids)
     return erased_ids
 
 

@@ -53,8 +53,8 @@ class StageRuns:
         present = {stage for stage, run_id in candidates if run_id in {None, deployment_id}}
         return [stage for stage in Stage if stage not in present]
 
-    def find_reset(self, nailgun: NailgunClient, transactions: Sequence[Transaction], node_ids: set[str]) -> set[str]:
-        """Return those of the nodes that a reset has erased since the last stage ran, and that are still erased."""
+    def find_erased(self, nailgun: NailgunClient, transactions: Sequence[Transaction], node_ids: set[str]) -> set[str]:
+        """Return which of the nodes a reset has erased since the last stage, unless ``globals`` has run there again."""
         _, deployment_id = self.runs[-1] if self.runs else (None, None)
         reset_id = max((entry.id for entry in transactions if entry.is_reset), default=0)
         if not deployment_id or reset_id <= deployment_id:
