@@ -140,6 +140,29 @@ def test_no_wrong_response_changes_a_node_or_its_documents(
             assert read_everything(cloud) == expected, f"the run after {path}, {name}"
 
 
+@pytest.mark.parametrize("is_empty", [False, True])
+def test_wrong_ledger_from_tuning_box_fails_the_node_and_adopts_nothing(
+    cloud: Cloud, tmp_path: Path, is_empty: bool
+) -> None:
+    cli = cloud.command_line
+    cli.mimics_tuning_box = True
+    states = add_overrides(cloud, tmp_path)
+    expected = read_everything(cloud)
+    with cloud.env.session.open_client() as client:
+        definitions = {item.name: item.id for component in client.list_components() for item in component.definitions}
+    path = f"/environments/5/nodes/1/resources/{definitions['bookkeeping']}/overrides"
+    response = WRONG_RESPONSES["empty"] if is_empty else fetch_responses(states[-2], [path])[path]
+
+    cli.interceptor = replace_response(path, response)
+    result = cloud.cli("sync")
+    cli.interceptor = None
+
+    assert result.code != 0
+    assert "disagree about the overrides at /nodes/1/" in " ".join(f"{result.out} {result.err}".split())
+    cloud.sync()
+    assert read_everything(cloud) == expected
+
+
 def build_caching_proxy(upstream: Any) -> Any:
     """Return a WSGI application that caches every GET by its URL for ever, whatever the headers say."""
     cache: dict[str, Response] = {}

@@ -542,24 +542,24 @@ class OverrideStorage:
         ledger = self.read_ledger(levels, reader) if needs_ledger else None
         for source, document in stored.items():
             edits = find_outside_edits(rule_set, levels, source, document, ledger)
-            edits = self._confirm_edits(levels, source, document, edits) if edits else edits
+            edits = self._confirm_edits(scope, levels, source, document, edits) if edits else edits
             yield RawDocument(scope, source, rule_set.get_sent_document(levels, source), edits)
 
     def _confirm_edits(
-        self, levels: LevelPath, source: str, document: Document, edits: Mapping[str, JsonOrAbsent]
+        self, scope: Scope, levels: LevelPath, source: str, document: Document, edits: Mapping[str, JsonOrAbsent]
     ) -> dict[str, JsonOrAbsent]:
         """Omit the edits that other routes contradict, because of a stale response or another master's rendering.
 
         Raises ``StaleResponseError`` if the ledger is stale, because the caller would write it back.
         """
         client, bookkeeping_id = self.client, self.definitions.get(BOOKKEEPING_DATA_SOURCE)
-        if levels and bookkeeping_id is not None:
+        if scope.kind == "node-level" and bookkeeping_id is not None:
             # With a stale ledger, rendered blocks would look foreign. tuning-box has no ETags to compare it with.
             address = self.environment_id, levels, bookkeeping_id
             rendered = client.get_overrides(*address).get("rendered")
             if rendered != client.get_effective(*address).get("rendered"):
                 if rendered == client.get_overrides(*address).get("rendered"):
-                    raise StaleResponseError("two of ConfigDB's responses disagree about a node's ledger")
+                    raise StaleResponseError(f"ConfigDB's responses disagree about the overrides at {scope.name}")
                 return {}
         expected = {**changes.read_without_overrides(client, self.build_address(levels, source)), **document}
         effective = client.get_effective(self.environment_id, levels, self.definitions[source])
